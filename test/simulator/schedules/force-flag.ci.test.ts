@@ -88,6 +88,22 @@ test("members that get the flag after the first one has continued alone serve no
     for (const { logged } of others) expect(logged).not.toMatch(/forcing a new cluster|"state":"serving"/);
   }));
 
+test("members that get the flag while they are partitioned become one cluster when they meet", () =>
+  play([INITIAL_MEMBERS], async (hosts, stage) => {
+    const [, written] = await startAll(hosts);
+    for (const host of hosts) {
+      host.kill();
+      host.links("cut");
+    }
+    for (const host of hosts) await force(host);
+    await written.put("alone", 1);
+    for (const host of hosts) host.links("mend");
+    await stage.sleep(60_000);
+    for (const host of hosts) await host.serves();
+    expect(hosts.map((host) => [membersAt(host), host.count("alone")])).toEqual(Array(3).fill([3, 1]));
+    await expectNoLossInPowerCut(hosts, written, stage);
+  }));
+
 test("empty members with the flag bootstrap no cluster", () =>
   play(THREE, async (hosts, stage) => {
     const [flagged, ...others] = hosts;

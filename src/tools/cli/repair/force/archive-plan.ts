@@ -5,7 +5,7 @@ import { type Archive, WrongKeyError } from "../../../../server/archive/archive.
 import { choicesText, pointText } from "../../../../server/archive/catalog.ts";
 import { quietMsOf, readHeartbeat } from "../../../../server/archive/heartbeat.ts";
 import { laterEntries, unlessSilent } from "../../../../server/archive/later-entries.ts";
-import { endOfTimeline, highestRevision, isLost } from "../../../../server/archive/lineage.ts";
+import { endOfTimeline, isLost } from "../../../../server/archive/lineage.ts";
 import { timelineIdOf } from "../../../../server/archive/objects.ts";
 import { type Overview, openTimelines, readOverview, type Tip } from "../../../../server/archive/overview.ts";
 import type { TimelinePoint } from "../../../../server/datadir/timeline/descent.ts";
@@ -39,8 +39,8 @@ interface Writes {
 }
 
 export interface ArchivePlan extends Writes {
-  /** The highest revision of all timelines, or 0. */
-  readonly revision: number;
+  /** Undefined without a readable archive. */
+  readonly overview?: Overview;
   /** For the operator. */
   readonly life: string;
   readonly isAlive?: boolean;
@@ -52,18 +52,17 @@ export interface ArchivePlan extends Writes {
 export async function planArchive(access: ArchiveAccess, chosen: Running, watches: boolean): Promise<ArchivePlan> {
   const { env, archive } = access;
   if (archive === undefined)
-    return { revision: 0, writes: "none", life: `${CANNOT_LOOK} only an archive shows a site that is partitioned` };
+    return { writes: "none", life: `${CANNOT_LOOK} only an archive shows a site that is partitioned` };
   try {
     const first = await unlessSilent(env, readOverview(archive));
     const { overview, ...signs } = watches
       ? await watch(access, archive, first, chosen)
       : { overview: first, life: "not looked for" };
-    const revision = highestRevision(overview.tips, overview.records);
     const sources = [...sourcesInArchive(archive.url, overview).keys()];
-    return { revision, sources, ...signs, ...(await laterWrites(access, archive, overview, chosen)) };
+    return { overview, sources, ...signs, ...(await laterWrites(access, archive, overview, chosen)) };
   } catch (error) {
     const writes = `the archive cannot be read (${messageOf(error)}), and may have later writes than any remaining member`;
-    return { revision: 0, writes, isLoss: true, life: `${CANNOT_LOOK} the archive cannot be read` };
+    return { writes, isLoss: true, life: `${CANNOT_LOOK} the archive cannot be read` };
   }
 }
 

@@ -30,13 +30,8 @@ import {
   newerInArchive,
   planRecovery,
 } from "../../../../server/recovery/plan.ts";
-import {
-  CORRUPT_LACK,
-  highestRevisionIn,
-  labelOfListed,
-  type Source,
-  sourceText,
-} from "../../../../server/recovery/source.ts";
+import { CORRUPT_LACK, labelOfListed, type Source, sourceText } from "../../../../server/recovery/source.ts";
+import { highestKnownRevision } from "../../../../server/recovery/survey.ts";
 import { sleep } from "../../../../server/replication/timers.ts";
 import { commandFor, setVoters } from "../../members/set-voters.ts";
 import { type ArchiveAccess, type ArchivePlan, planArchive } from "./archive-plan.ts";
@@ -102,8 +97,7 @@ export async function recover(recovery: Recovery): Promise<void> {
     say(
       `Warning: ${plan.writes}. \`quorate recover ${recovery.archive?.url} --timeline ${view.historyId}\` can read them.`,
     );
-  const revisions = runningMembers(answers).map((survivor) => survivor.view.revision ?? 0);
-  const knownRevision = Math.max(...revisions, highestRevisionIn(survey.idle), plan.revision);
+  const knownRevision = highestKnownRevision([...runningMembers(answers).map(sourceOf), ...survey.idle], plan.overview);
   say(
     `${name} has the latest log, up to entry ${view.lastIndex} of term ${view.lastTerm}. Restarting it as the only ${hasReplicas(view) ? "voter" : "member"}.`,
   );
