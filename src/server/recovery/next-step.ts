@@ -91,7 +91,7 @@ function plannedStep(processes: readonly Source[], silentMachines: readonly stri
 function startOf(start: readonly string[], ifLost?: NextStep): NextStep | undefined {
   if (start.length === 0) return undefined;
   const text = "First start the members that do not answer. If they run already, repair the network to them.";
-  return { step: { stop: [], start }, text, otherwise: IF_IT_EXITS, ifLost };
+  return { step: { stop: [], start: start.toSorted() }, text, otherwise: IF_IT_EXITS, ifLost };
 }
 
 export const healStep = (name: string, stop: readonly string[] = [name], flags?: readonly string[]): Step => ({
@@ -100,9 +100,9 @@ export const healStep = (name: string, stop: readonly string[] = [name], flags?:
   start: [name],
 });
 
-const restoreStep = (name: string, stop: readonly string[]): Step => ({
+const restoreStep = (name: string, stop: readonly string[], flags?: readonly string[]): Step => ({
   stop,
-  run: { machine: name, command: "restore" },
+  run: { machine: name, command: "restore", ...(flags && { flags }) },
   start: [name],
 });
 
@@ -211,9 +211,14 @@ function continuationOf(plan: Continuation, sources: readonly Source[]): NextSte
     text:
       `${bootstrapped.length > 0 ? `${mistake} ` : ""}The cluster must continue from one member, and ${isArchive ? "the archive" : name} has the best data: ` +
       `${sources.map(sourceText).join("; ")}. The command also looks at the archive, shows its plan, and names each loss. Then run the doctor again.`,
-    otherwise: bootstrapped.length > 0 ? choice : undefined,
+    otherwise: bootstrapped.length > 0 ? choice : isArchive && member.extent ? olderStateOf(name) : undefined,
   };
 }
+
+const olderStateOf = (name: string): Instruction => ({
+  text: "If you want the older state on the disks, give up the writes that only the archive has.",
+  step: restoreStep(name, [name], ["--skip-archived-writes"]),
+});
 
 /** A failover asks for the new voters if the cluster has more replicas than voters. */
 function votersFlagOf(member: Source, sources: readonly Source[]): string[] | undefined {
