@@ -74,7 +74,14 @@ describeConsole("the frame and the page Health", (stage) => {
     await summary(page, new RegExp(`^1 of 3 members unreachable since .*${first.name}`));
     const broken = page.getByRole("list", { name: "Members" }).getByRole("listitem").filter({ hasText: "unreachable" });
     expect(await broken.locator("strong").allTextContents()).toEqual([first.name]);
-    expect(await textsIn(page, "dt")).toEqual(["What it means", "If nobody acts", "Next step", "Manual"]);
+    expect(await textsIn(page, "dt")).toEqual([
+      "What it means",
+      "If nobody acts",
+      "Next step",
+      "Otherwise",
+      "Otherwise",
+      "Manual",
+    ]);
     await axe(page);
     await picture(page, "health");
 

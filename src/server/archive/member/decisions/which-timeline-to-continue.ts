@@ -172,7 +172,7 @@ function rivalText(
     );
   }
   return (
-    `the archive also has ${choicesText(rivals.slice(-3))}, because ${cause}. Nothing restores it unattended. If this ` +
-    `cluster is the right one, stop the other and run \`quorate archive choose ${archive.url} --timeline ${name}\``
+    `the archive also has ${choicesText(rivals.slice(-3))}, because ${cause}. Nothing restores it unattended. Compare ` +
+    `the timelines with \`quorate archive list ${archive.url}\`. If this cluster is the right one, stop the other and run \`quorate archive choose ${archive.url} --timeline ${name}\``
   );
 }
