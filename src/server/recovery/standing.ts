@@ -28,6 +28,11 @@ export interface Standing {
 /** `url` is the address at which it has answered. */
 export type Answered = Standing & { readonly url: string };
 
+export interface Meeting {
+  readonly own: Standing;
+  readonly others: readonly Answered[];
+}
+
 const isStanding = shape<Standing>({
   name: text,
   urls: list(text),

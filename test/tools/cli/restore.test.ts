@@ -176,6 +176,14 @@ describe("quorate restore", () => {
     await release(await started(dir));
   });
 
+  test("takes all flags of a member beside a source, and that member then waits for no other", async () => {
+    const dir = join(root, "a");
+    const { code, err } = await typed(restore(dir, file, "--listen-peer-urls", "http://127.0.0.1:1", "--heal=true"));
+    expect(code, err).toBe(0);
+    const { recovery } = await readTimelineFile(nodeDisk, join(dir, "member"));
+    expect([recovery?.formerRevision, recovery?.quorum]).toEqual([501, undefined]);
+  });
+
   test("--config-file must exist, and name the members", async () => {
     const path = join(root, "a.yaml");
     const error = async (named = path) => (await typed(["restore", file, `--config-file=${named}`])).err;
@@ -402,7 +410,9 @@ describe("the command line", () => {
     ];
     for (const [words, code, message] of cases)
       expect(await typed(words), words.join(" ")).toEqual(failed(message, code));
-    expect(await typed(["restore", file, "--nonsense"])).toEqual(misused("restore", "unknown flag: --nonsense"));
+    expect(await typed(["restore", file, "--nonsense"])).toEqual(
+      misused("restore", "flag provided but not defined: -nonsense"),
+    );
     expect(await typed(["import", file, "--skip-hash-check"])).toEqual(
       misused("import", "unknown flag: --skip-hash-check"),
     );

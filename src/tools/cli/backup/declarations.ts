@@ -4,7 +4,7 @@ import { type Flag, flag, isHelpFlag, valueFlag } from "../flags.ts";
 import { status } from "../repair/declarations.ts";
 import { jsonFlags, lockTimeoutFlag } from "../shared-flags.ts";
 import { pointInTimeFlags, timelineFlag } from "./archive-flags.ts";
-import { makeFlags, newMemberFlags } from "./restore/make-flags.ts";
+import { flagIn, makeFlags, newMemberFlags, operandsIn } from "./restore/make-flags.ts";
 
 const sharedFlags: readonly Flag[] = [
   valueFlag("root-password-file", "for a data directory: enable authentication, with this password for root"),
@@ -34,16 +34,17 @@ const withoutSource: Form = {
   run: withStores(async () => (await import("./restore/restore-member.ts")).restoreWithSettings),
 };
 
-/** Whether the words have no source, and no flag that needs one. Any unknown flag is taken for a member's flag with a value. */
-function lacksSource(words: readonly string[]): boolean {
-  const flagOf = (word: string) =>
-    restoreFlags.find(({ name, alias }) => [name, alias].includes(/^--([^=]+)/.exec(word)?.[1]));
+const withMemberFlags: Form = { takesMemberFlags: true };
+
+/** Any unknown flag is taken for a member's flag with a value. */
+function formOf(words: readonly string[]): Form | undefined {
   const needsSource = (own: Flag | undefined): boolean =>
     own !== undefined && own.name !== "config-file" && ![...newMemberFlags, ...sharedFlags].includes(own);
-  const takesValue = (word = ""): boolean => /^-[^=]+$/.test(word) && word !== "--" && flagOf(word)?.kind !== "bool";
-  return words.every((word, at) =>
-    word.startsWith("-") ? !needsSource(flagOf(word)) && !isHelpFlag(word) : takesValue(words[at - 1]),
-  );
+  const flags = words.filter((word) => word.startsWith("-"));
+  if (flags.some(isHelpFlag)) return undefined;
+  const hasSource = operandsIn(words, restoreFlags).length > 0;
+  if (!hasSource && !flags.some((word) => needsSource(flagIn(word, restoreFlags)))) return withoutSource;
+  return flags.some((word) => /^--./.test(word) && !flagIn(word, restoreFlags)) ? withMemberFlags : undefined;
 }
 
 export const restore: Command = {
@@ -71,7 +72,7 @@ export const restore: Command = {
     "member's own data is not changed.",
   ],
   flags: restoreFlags,
-  formFor: (words) => (lacksSource(words) ? withoutSource : undefined),
+  formFor: formOf,
   examples: [
     "--config-file /etc/quorate.yaml",
     "backup.db --data-dir restored",

@@ -9,10 +9,10 @@ import type { FirstStart } from "../../../datadir/start/initial-members.ts";
 import type { Split } from "../../../datadir/timeline/split.ts";
 import type { Timeline } from "../../../datadir/timeline/timeline-file.ts";
 import type { ForceOrder } from "../../../recovery/force/force-new-cluster.ts";
+import type { Meeting } from "../../../recovery/standing.ts";
 import type { Finding } from "../inspect.ts";
 import type { JoinSurvey, Presence } from "../joining/messages.ts";
 import type { MemberList, Survey } from "../survey.ts";
-import type { Meeting } from "./which-sibling-continues.ts";
 
 /** What a member knows without asking its peers. */
 export interface DiskSituation {

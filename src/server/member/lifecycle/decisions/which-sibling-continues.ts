@@ -3,14 +3,9 @@
  * an answer of the other one. docs/design.md explains the order, and why both sides agree.
  */
 import type { Recovery } from "../../../datadir/timeline/recovery.ts";
-import { type Answered, lists, overlap, type Standing } from "../../../recovery/standing.ts";
+import { lists, type Meeting, overlap, type Standing } from "../../../recovery/standing.ts";
 import { type Action, type GiveWay, type Retire, type Situation, waitFor } from "./actions.ts";
 import { fromPeers } from "./which-peer-heals.ts";
-
-export interface Meeting {
-  readonly own: Standing;
-  readonly others: readonly Answered[];
-}
 
 const hasReplaced = (one: Standing, other: Standing): boolean =>
   one.timeline.recovery.sources.includes(other.timeline.id);

@@ -11,12 +11,12 @@ import type { MemberData } from "../../../datadir/start/member-data.ts";
 import { hasWrites } from "../../../datadir/timeline/recovery.ts";
 import type { Timeline } from "../../../datadir/timeline/timeline-file.ts";
 import type { PeerHttpAnswer } from "../../../peer/transport.ts";
-import { type Answered, lists, type Standing, standingsAt } from "../../../recovery/standing.ts";
+import { type Answered, lists, type Meeting, type Standing, standingsAt } from "../../../recovery/standing.ts";
 import type { Part } from "../../../replication/part.ts";
 import type { Replicator } from "../../../replication/replicator.ts";
 import type { ClusterKeeper } from "../../cluster/cluster-keeper.ts";
 import type { GiveWay, Retire } from "../decisions/actions.ts";
-import { afterMeetingSiblings, areSiblings, type Meeting } from "../decisions/which-sibling-continues.ts";
+import { afterMeetingSiblings, areSiblings } from "../decisions/which-sibling-continues.ts";
 import type { LoopDeps } from "../host.ts";
 import type { Inspection } from "../inspect.ts";
 

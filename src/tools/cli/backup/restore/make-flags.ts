@@ -14,9 +14,24 @@ export const newMemberFlags: readonly Flag[] = [
 export const makeFlags: readonly Flag[] = [
   ...newMemberFlags,
   flag("config-file", "the member's YAML file, for those of the flags above that are not given", "text"),
-  flag("bump-revision", "raise the latest revision by this number, and keep it with 0; auto works out the number", "text", "0"),
+  flag(
+    "bump-revision",
+    "raise the latest revision by this number, and keep it with 0; auto works out the number",
+    "text",
+    "0",
+  ),
   flag("mark-compacted", "compact up to the raised revision, so that clients notice; required with a number"),
 ];
+
+export const flagIn = (word: string, flags: readonly Flag[]): Flag | undefined =>
+  flags.find(({ name, alias }) => [name, alias ?? name].includes(/^--([^=]+)/.exec(word)?.[1] ?? ""));
+
+/** Returns the positions of the words that are neither flags nor their values. A flag that is not in `flags` takes a value. */
+export function operandsIn(words: readonly string[], flags: readonly Flag[] = []): number[] {
+  const takesValue = (word = ""): boolean =>
+    /^-[^=]+$/.test(word) && word !== "--" && flagIn(word, flags)?.kind !== "bool";
+  return words.flatMap((word, at) => (word.startsWith("-") || takesValue(words[at - 1]) ? [] : at));
+}
 
 export const NO_SOURCE = "snapshot restore requires exactly one argument";
 export const NO_DATA_DIR = 'required flag(s) "data-dir" not set';

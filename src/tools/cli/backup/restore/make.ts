@@ -23,8 +23,9 @@ import { refuseRunningMember } from "../../data/stopped-member.ts";
 import type { SubcommandDeps, Terminal } from "../../deps.ts";
 import { badArguments, CommandFailure, Exit, messageOf, onlyArgument } from "../../failure.ts";
 import { type Flags, wholeNumber } from "../../flags.ts";
+import { checkSyntax } from "../../repair/member-commands.ts";
 import { askOnce, commandLineWith } from "../../terminal/ask-once.ts";
-import { NO_DATA_DIR, newMemberFlags } from "./make-flags.ts";
+import { NO_DATA_DIR, newMemberFlags, operandsIn } from "./make-flags.ts";
 import { withPeers } from "./peer-calls.ts";
 
 interface CommandLine {
@@ -37,6 +38,7 @@ interface CommandLine {
   /** The amount by which the latest revision is raised. 0 leaves it unchanged. */
   readonly bumpRevision: number | "auto";
   readonly isDrill: boolean;
+  readonly namesMembers: boolean;
   readonly flags: Flags;
 }
 
@@ -121,10 +123,9 @@ async function makeWithSurvey(
   { replacesData, isAsEtcdutl }: { readonly replacesData: boolean; readonly isAsEtcdutl: boolean },
   terminal: SubcommandDeps,
 ): Promise<void> {
-  const { flags, settings, config: target } = line;
+  const { flags, settings, namesMembers, config: target } = line;
   const deps = sourceDepsOf(terminal);
   if (!replacesData) await refuseNonEmpty(target, deps.disk);
-  const namesMembers = flags.isGiven("initial-cluster");
   const listsMembers = isAsEtcdutl && namesMembers && target.initialCluster.length > 1;
   if (!flags.isGiven("bump-revision") && !listsMembers) flags.set("bump-revision", "auto");
   const bumpRevision = flags.text("bump-revision") === "auto" ? "auto" : line.bumpRevision;
@@ -169,17 +170,23 @@ export function askUnlessGiven(flags: Flags, terminal: Terminal, signal: AbortSi
 /** In the image, a relative data directory must be on the volume where the member will look for it. */
 const imageEnvironment = () => ({ QUORATE_IN_IMAGE: process.env["QUORATE_IN_IMAGE"] });
 
-/** Returns the settings with which a member starts from --config-file. Throws ConfigError. */
-function configInFile(given: ReadonlyMap<string, string>, err: (text: string) => void): Config | undefined {
+/** Returns the settings with which a member starts, from --config-file or from flags that only a member has. Throws ConfigError. */
+function memberSettings(
+  given: ReadonlyMap<string, string>,
+  memberWords: readonly string[],
+  err: (text: string) => void,
+): Config | undefined {
   const path = given.get("config-file");
-  if (path === undefined) return undefined;
-  const env = given.has("data-dir") ? {} : imageEnvironment();
-  const parsed = parseConfig([`--config-file=${path}`], env, (file) => readFileSync(file, "utf8"));
+  if (path === undefined && memberWords.length === 0) return undefined;
+  const shared = newMemberFlags.filter(({ name }) => given.has(name)).map(({ name }) => `--${name}=${given.get(name)}`);
+  const words = [...memberWords, ...(path === undefined ? shared : [`--config-file=${path}`])];
+  const env = path === undefined ? process.env : given.has("data-dir") ? {} : imageEnvironment();
+  const parsed = parseConfig(words, env, (file) => readFileSync(file, "utf8"));
   if (path === "" || parsed.kind !== "run") throw new Error("flag needs an argument: --config-file");
   const { config } = parsed;
   // Each member would otherwise become a cluster of its own.
   if (config.discovery !== undefined && !given.has("initial-cluster")) {
-    throw new Error(`${path} finds the members by discovery: name all of them with --initial-cluster`);
+    throw new Error(`${path ?? "this member"} finds the members by discovery: name all of them with --initial-cluster`);
   }
   for (const warning of config.warnings) err(`warning: ${warning}\n`);
   return config;
@@ -208,9 +215,16 @@ export function valuesOfDrill(inFile: Config | undefined, given: ReadonlyMap<str
 }
 
 /** Throws ConfigError. */
-function argumentsOf({ args, flags, deps }: Invocation, noSource: string): CommandLine {
+function argumentsOf(invocation: Invocation, noSource: string): CommandLine {
+  const { args: words, flags, deps, command } = invocation;
   const { given } = flags;
-  const inFile = configInFile(given, deps.err);
+  const operands = command.takesMemberFlags ? operandsIn(words) : [...words.keys()];
+  const args = words.filter((_, at) => operands.includes(at));
+  const memberWords = words.filter((_, at) => !operands.includes(at));
+  checkSyntax({ ...invocation, args: memberWords });
+  const inFile = memberSettings(given, memberWords, deps.err);
+  // Among all flags of a member, --initial-cluster is only a setting, and does not say that the others are restored too.
+  const namesMembers = given.has("initial-cluster") && memberWords.length === 0;
   const isDrill = given.has("drill") && flags.bool("drill");
   const ofFile = new Map(isDrill ? valuesOfDrill(inFile, given) : inFile && valuesOf(inFile));
   const value = (name: string): string => given.get(name) ?? ofFile.get(name) ?? flags.text(name);
@@ -219,11 +233,11 @@ function argumentsOf({ args, flags, deps }: Invocation, noSource: string): Comma
   const bumpRevision = bumpRevisionOf(flags.text("bump-revision"), flags.bool("mark-compacted"));
   const own = configOf(Object.fromEntries(newMemberFlags.map(({ name }) => [name, value(name)])), imageEnvironment());
   checkInitialCluster(own);
-  const join = isDrill || given.has("initial-cluster") ? undefined : inFile?.join;
+  const join = isDrill || namesMembers ? undefined : inFile?.join;
   // Each initial member would otherwise become a cluster of its own.
   const config = join ? asInitialMember({ ...own, join }) : own;
   const settings = inFile && !isDrill ? { ...config, peerTls: inFile.peerTls, archive: inFile.archive } : config;
-  return { source, config, settings, bumpRevision, isDrill, flags };
+  return { source, config, settings, bumpRevision, isDrill, namesMembers, flags };
 }
 
 function bumpRevisionOf(text: string, isMarked: boolean): CommandLine["bumpRevision"] {
