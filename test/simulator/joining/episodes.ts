@@ -299,11 +299,17 @@ async function bringOtherData(stage: Stage): Promise<void> {
   fleet.switchOn(pod);
 }
 
-export async function expectRefusal(stage: Stage, machine: Machine, config: Config, reason: string): Promise<void> {
+export async function expectRefusal(
+  stage: Stage,
+  machine: Machine,
+  config: Config,
+  ...reasons: string[]
+): Promise<void> {
+  const reason = reasons.join(", or ");
   const process = new Process(stage, machine, config, {
     onReady: ({ name }) => stage.fail("second life", `${name} serves, instead of the refusal "${reason}"`),
     onFatal: (error) => {
-      if (!String(error).includes(reason)) stage.fail("member", textOf(error));
+      if (!reasons.some((each) => String(error).includes(each))) stage.fail("member", textOf(error));
     },
   });
   await until(stage, `${process.name} is refused`, () => process.dead);

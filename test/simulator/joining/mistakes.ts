@@ -162,19 +162,25 @@ async function cloneDisk(stage: Stage): Promise<void> {
   fleet.powerOff(pod);
   pod.disk = original.copyDisk();
   if (random.chance(0.5)) faults.hide(pod);
-  await expectRefusal(stage, pod, fleet.configOf(pod), `the member ${original.name} already runs`);
+  // A clone that does not reach its original sees that its own name is another member's.
+  const reasons = [`the member ${original.name} already runs`, `seem to be those of ${pod.name}`];
+  await expectRefusal(stage, pod, fleet.configOf(pod), ...reasons);
   if (leavesInitialMember(stage, [pod])) faults.begin();
   fleet.loseDisk(pod);
   fleet.switchOn(pod);
 }
 
-/** Each member continues with the name and the address of the other. */
+/** Neither member takes the name of the other, so the operator swaps the disks back. */
 async function swapDisks(stage: Stage): Promise<void> {
+  const { fleet, faults, world } = stage;
   const [a, b] = choose(stage, 2, 2) as [Pod, Pod];
-  stage.faults.begin();
-  for (const { process } of [a, b]) process?.end("kill");
+  for (const pod of [a, b]) fleet.powerOff(pod);
   [a.disk, b.disk] = [b.disk, a.disk];
-  stage.world.note("operator", "swaps the disks", `of ${a.name} and ${b.name}`);
+  world.note("operator", "swaps the disks", `of ${a.name} and ${b.name}`);
+  for (const pod of [a, b]) await expectRefusal(stage, pod, fleet.configOf(pod), `seem to be those of ${pod.name}`);
+  [a.disk, b.disk] = [b.disk, a.disk];
+  faults.begin();
+  for (const pod of [a, b]) fleet.switchOn(pod);
 }
 
 /** Each of two or more pods gets the address of the next one. */

@@ -45,7 +45,7 @@ export function refuseSettingsOfOtherMember({ config, survey }: Situation, data:
   if (other === undefined) return undefined;
   return refuse(
     `the data in ${config.dataDir} belongs to ${own.name}, but the settings seem to be those of ${other.name || hexId(other.id)} at ` +
-      `${other.peerURLs.join()}: start this member with the settings of ${own.name}. If the data is a copy, run \`quorate heal\` with ` +
+      `${other.peerURLs.join()}: start it with the settings of ${own.name}, or with its own disk. If the data is a copy, run \`quorate heal\` with ` +
       "these settings. To rename the member, choose a name and a peer URL that no other member has; nothing was changed",
   );
 }
