@@ -142,6 +142,7 @@ test("recover refuses a time that a stalled archive has not reached, and restore
   const several = await restore(
     "--to-time=1s ago",
     "--initial-cluster=default=http://localhost:2380,b=http://localhost:2381",
+    "--bump-revision=0",
   );
   expect(several.stderr).toMatch(/give all of them --to-time \d{4}-/);
 });
