@@ -23,6 +23,8 @@ export interface LineageRecord {
   readonly revision?: number | undefined;
   /** The timelines that were restored while the writer was running. They are copies, and no successors. */
   readonly ranDuring?: readonly string[] | undefined;
+  /** The peer URLs of a running writer. They tell a member from its clone, which has the same id. Earlier releases write none. */
+  readonly peerUrls?: readonly string[] | undefined;
 }
 
 /** Oldest first. Undefined stands for records that are missing or damaged. */
@@ -62,6 +64,7 @@ const isRecord = shape<LineageRecord>({
   replaces: list(isTimelinePoint, Number.POSITIVE_INFINITY),
   revision: optional(count),
   ranDuring: optional(list(timeline, Number.POSITIVE_INFINITY)),
+  peerUrls: optional(list(text, Number.POSITIVE_INFINITY)),
 });
 
 const hashOf = (content: string | Buffer): string => createHash("sha256").update(content).digest("hex").slice(0, 16);
@@ -72,6 +75,14 @@ export const isLost = ({ last }: Pick<Extent, "last">): boolean => last.index ==
 
 /** Other records precede the first base. */
 export const provesObjects = ({ event }: LineageRecord): boolean => event === "running" || event === "chosen";
+
+/** A writer begins with its member id. */
+export const memberOf = (writer: string): string => writer.split("-")[0] ?? "";
+
+/** Returns the last record about this timeline that the member of `writer` has written, in any of its starts. */
+export function lastRecordOfMember(records: Records, timeline: string, writer: string): LineageRecord | undefined {
+  return records.findLast((record) => record?.history === timeline && memberOf(record.writer) === memberOf(writer));
+}
 
 export const idsIn = (names: readonly string[]): string[] => names.flatMap((name) => ID.exec(name)?.[1] ?? []);
 export const endOfTimeline = ({ history, last }: Extent): TimelinePoint => ({ history, index: last.index });

@@ -4,7 +4,7 @@
  */
 import { hexId, memberIdOf } from "../../api/ids.ts";
 import type { Config } from "../config/config.ts";
-import type { LineageRecord, Records } from "./lineage.ts";
+import { type LineageRecord, memberOf, type Records } from "./lineage.ts";
 import { timelineIdOf } from "./objects.ts";
 
 /** Returns the timeline of a successor that has replaced `timelineId`, unless a later record says that `timelineId` is in use again. */
@@ -47,9 +47,10 @@ function predecessorsOf(records: Records, timelineId: string): Set<string> {
   return ids;
 }
 
-/** A writer begins with its member id. A bootstrap or restore computes that id from the peer URLs and --initial-cluster-token. */
+/** A bootstrap or restore computes the id of a member from the peer URLs and --initial-cluster-token. */
 export function hasOwnPeerUrls(records: Records, timeline: string, config: Config): boolean {
-  const writerId = records.find((record) => record?.history === timeline)?.writer.split("-")[0];
+  const writer = records.find((record) => record?.history === timeline)?.writer;
+  const writerId = writer && memberOf(writer);
   const initialMembers = config.join?.founders.map((url) => [url]) ?? config.initialCluster.map(({ urls }) => urls);
   const ownIds = [config.advertisePeerUrls, ...initialMembers].map((urls) =>
     hexId(memberIdOf(urls, config.initialClusterToken)),

@@ -81,12 +81,14 @@ export function planRecovery(sources: readonly Source[], preferred: readonly str
   const voterIds = members?.filter(({ isVoter }) => isVoter).map(({ id }) => id) ?? [];
   const isRunningVoter = ({ kind, memberId = "" }: Source) => kind === "running" && voterIds.includes(memberId);
   const voters = family.filter(isRunningVoter);
-  if (new Set(voters.map(({ memberId }) => memberId)).size >= majority(voterIds.length))
-    return { kind: "quorum", source: bestMember ?? source, voters, silent };
+  const hasMajority = new Set(voters.map(({ memberId }) => memberId)).size >= majority(voterIds.length);
+  // No voter has the last archived entries, so none of them starts an election.
+  const isRolledBack = hasMajority && voters.every(({ isBehindArchive }) => isBehindArchive);
+  if (hasMajority && !isRolledBack) return { kind: "quorum", source: bestMember ?? source, voters, silent };
 
   const related = (holder: Holder): boolean => holder === source || isSameTimeline(holder, source);
   const isBranch = (holder: Holder): boolean => holder !== source && !isMember(holder) && !isMember(source);
-  const canForce = bestMember?.kind === "running" && bestMember.joins && related(bestMember);
+  const canForce = bestMember?.kind === "running" && bestMember.joins && related(bestMember) && !isRolledBack;
   return {
     kind: "continue",
     source,

@@ -77,6 +77,8 @@ export interface Source {
   readonly isHealCommand?: boolean | undefined;
   /** Of a running member: another timeline in its archive that was written at the same peer URLs, and that nothing has replaced. */
   readonly archivedRival?: { readonly timeline: string; readonly revision: number } | undefined;
+  /** The member starts no election, because its log lacks entries of its own timeline in the archive. `archivedRival` is that timeline. */
+  readonly isBehindArchive?: boolean | undefined;
   /** Of an archive: the timeline was written at the peer URLs of this cluster. */
   readonly hasOwnPeerUrls?: boolean | undefined;
   /** Of an archive: the timelines of this cluster that it has succeeded. */
@@ -111,6 +113,7 @@ export const isSource = shape<Source>({
   hasTlsFailure: optional(flag),
   isHealCommand: optional(flag),
   archivedRival: optional(shape<NonNullable<Source["archivedRival"]>>({ timeline: text, revision: count })),
+  isBehindArchive: optional(flag),
   hasOwnPeerUrls: optional(flag),
   replaced: optional(list(text)),
 });

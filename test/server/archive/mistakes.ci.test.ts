@@ -1,5 +1,5 @@
 /** The archive after the mistakes of operators and stores. */
-import { cpSync, readdirSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
+import { cpSync, readdirSync, readFileSync, renameSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { brotliDecompressSync } from "node:zlib";
 import { generateIdentity, identityToRecipient } from "age-encryption";
@@ -102,7 +102,7 @@ test("drills change nothing, and a read-only cluster is never bootstrapped empty
   expect(stamps()).toEqual(before);
 });
 
-test("a cluster that was rolled back says so before it serves, and continues in a branch", SLOW, async () => {
+test("a cluster that was rolled back while its archive is away serves, and continues in a branch", SLOW, async () => {
   const place = await openPlace();
   const cluster = await started(1, place.flags);
   const [member, copy] = [cluster.member(0), `${scratch()}/copy`];
@@ -112,9 +112,11 @@ test("a cluster that was rolled back says so before it serves, and continues in 
   for (const key of "ab") await put(cluster, key);
   await loseDisk(member);
   cpSync(copy, member.dataDir, { recursive: true });
+  renameSync(place.path, `${place.path}.away`);
   await cluster.start();
+  renameSync(`${place.path}.away`, place.path);
   await member.logged(RIVAL);
-  expect(member.log).toMatch(/older copies of their data[\s\S]*ready to serve client/);
+  expect(member.log).toContain("older copies of their data");
   for (const key of "uvwxy") await put(cluster, key);
   await cluster.restart([member]);
   await put(cluster, "z");

@@ -178,3 +178,12 @@ describe("the next step", () => {
     expect(nextStep([alone, ...others], [])?.step).toMatchObject({ stop: ["m2", "m3"], run: { command: "heal" } });
   });
 });
+
+test("voters that all lack archived entries are no quorum", () => {
+  const behind = (n: number) => running(n, 4, { isBehindArchive: true });
+  expect(planRecovery([behind(1), behind(2), running(3, 34), archive(34)]).kind).toBe("quorum");
+  expect(planRecovery([behind(1), behind(2), behind(3), archive(34)])).toMatchObject({
+    command: "restore",
+    source: { kind: "archive" },
+  });
+});

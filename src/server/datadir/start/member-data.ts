@@ -38,6 +38,8 @@ export interface MemberData {
   readonly isBootstrapping: boolean;
   /** A peer lists a member that this log has never had. This member does not campaign until a leader has sent it entries. */
   readonly isBehind?: boolean;
+  /** Set if `isBehind` has another reason: the archive has committed entries up to here, which the log lacks. */
+  readonly archivedEnd?: ArchivedEnd | undefined;
   /** The membership according to the log found at the start. The log may be ahead of the applied state. */
   readonly ahead: MembershipFrom;
   /** The end of the old log, if this start made the member a cluster of one. It has its revision if that was raised since. */
@@ -51,6 +53,13 @@ export interface MemberData {
   readonly nospaceNote: NospaceNote;
   /** Releases the locks of the data and WAL directories. Must be called last. */
   readonly unlock: () => Promise<void>;
+}
+
+/** Only committed entries are archived. So a member whose log ends before this index lags, or was rolled back. */
+export interface ArchivedEnd {
+  readonly timelineId: string;
+  readonly index: number;
+  readonly revision: number;
 }
 
 /** Closes the log and the store, and then releases their locks. A failure of one step does not skip the next. */

@@ -32,6 +32,8 @@ export interface Intact extends Identity {
   readonly ids: WalMetadata;
   readonly members: readonly MemberRecord[];
   readonly isOnlyVoter: boolean;
+  /** The index of the last entry in the log, committed or not. */
+  readonly lastIndex: number;
   /** The members and the removed members at the end of the log. */
   readonly latestMembers: readonly MemberRecord[];
   readonly removedIds: readonly bigint[];
@@ -122,6 +124,7 @@ export function inspectOpenData(config: Config, data: MemberData): Inspection {
     promotion: data.timeline.history?.supersedes && data.timeline.history,
     members,
     isOnlyVoter: confStateOf(members).voters.join() === String(data.memberId),
+    lastIndex: Math.max(data.wal.lastIndex, data.machine.appliedIndex),
     latestMembers: latest.members(),
     removedIds: latest.removed(),
     isSuperseded: data.isSuperseded,

@@ -11,6 +11,7 @@ import type { Env } from "../../../platform/env.ts";
 import type { Logger } from "../../../platform/logging/log.ts";
 import type { StateName } from "../../../platform/member-state.ts";
 import type { Config } from "../../config/config.ts";
+import type { ArchivedEnd } from "../../datadir/start/member-data.ts";
 import type { Timeline } from "../../datadir/timeline/timeline-file.ts";
 import { CORRUPT_LACK, type Source } from "../../recovery/source.ts";
 import { listedMembers, sourceOnDisk, sourceTimeline } from "../../recovery/survey.ts";
@@ -58,6 +59,9 @@ interface Progress {
   /** Undefined unless an incarnation runs. */
   readonly member: { describe(): Source } | undefined;
   readonly awaitsRestore: boolean | undefined;
+  readonly successorCheck?:
+    | { endBeyond(timelineId: string | undefined, lastIndex: number): ArchivedEnd | undefined }
+    | undefined;
 }
 
 /** Answers the surveys of peers and of the doctor, in every state of the process. */
@@ -73,11 +77,14 @@ export class OwnSource {
   }
 
   readonly describe = (): Source => {
-    const { deps, member, awaitsRestore } = this.#progress();
+    const { deps, member, awaitsRestore, successorCheck } = this.#progress();
     const waiting = deps.env.now() < this.#repairsUntil ? undefined : this.#waitingData?.source;
     const idle: Source = waiting ? { ...waiting, awaitsRestore } : { kind: "busy", name: deps.config.name };
     const hasTlsFailure = deps.hasTlsFailure?.();
-    return member?.describe() ?? { ...idle, isHealCommand: this.isHealCommand, hasTlsFailure };
+    const source = member?.describe() ?? { ...idle, isHealCommand: this.isHealCommand, hasTlsFailure };
+    const end = source.extent && successorCheck?.endBeyond(source.timeline?.id, source.extent.index);
+    if (end === undefined || source.hasLeader) return source;
+    return { ...source, isBehindArchive: true, archivedRival: { timeline: end.timelineId, revision: end.revision } };
   };
 
   /** The member may still repair its data without its peers, so it answers that it is busy until this time. */

@@ -13,7 +13,7 @@ import { hasMark, MARKS, removeMark, setMark } from "../../datadir/files/markers
 import { memberDirOf } from "../../datadir/files/state-files.ts";
 import type { Source } from "../../datadir/start/bootstrap.ts";
 import { refuseOldInitialMembers, refuseOtherVersions } from "../../datadir/start/join.ts";
-import { release } from "../../datadir/start/member-data.ts";
+import { type ArchivedEnd, release } from "../../datadir/start/member-data.ts";
 import type { Timeline } from "../../datadir/timeline/timeline-file.ts";
 import { appendArchived } from "../../recovery/force/archived-writes.ts";
 import { followFlag, warnOfUsedFlag } from "../../recovery/force/force-flag.ts";
@@ -115,6 +115,7 @@ export class MemberRunner {
       deps: this.#deps,
       member: this.member,
       awaitsRestore: this.#archived?.awaitsRestore,
+      successorCheck: this.#successorCheck,
     }));
     answerSurveys(this.#deps, this.#ownSource, () => this.#endpoint, this.#siblings);
   }
@@ -219,7 +220,9 @@ export class MemberRunner {
 
   async #survey(finding: Finding): Promise<Situation> {
     const { config } = this.#deps;
-    const known = { ...this.#diskSituation(finding), isHealing: this.#state.name === "healing" };
+    const archivedEnd =
+      finding.kind === "intact" ? this.#successorCheck?.endBeyond(finding.historyId, finding.lastIndex) : undefined;
+    const known = { ...this.#diskSituation(finding), isHealing: this.#state.name === "healing", archivedEnd };
     if (!dependsOnPeers(known) || (finding.kind === "intact" && this.#isOriginal)) {
       return { ...known, survey: NO_SURVEY, join: undefined };
     }
@@ -254,7 +257,7 @@ export class MemberRunner {
         return await this.#force(action.order);
       case "run":
         warnOfOtherClusters(situation, log);
-        return await this.#run(action);
+        return await this.#run(action, action.archivedEnd);
       case "retire":
         return await this.#run({ retire: action });
       case "follow":
@@ -309,7 +312,8 @@ export class MemberRunner {
         return await this.#wait(action.state, (await archived?.look()) ?? action.reason);
       case "checkSuccessor":
         if (action.reason !== undefined) await this.#wait("waiting", action.reason);
-        return await must(this.#successorCheck, "an archive").look(action.historyId);
+        assert(finding.kind === "intact", "only intact data is compared with the archive");
+        return await must(this.#successorCheck, "an archive").look(action.historyId, finding);
       case "wait":
         return await this.#wait(action.state, action.reason);
       case "refuse":
@@ -391,9 +395,9 @@ export class MemberRunner {
   }
 
   /** Returns when the incarnation has ended. Nothing refers to it then, so its state leaves the memory before the next is read. */
-  async #run(options: RunOptions): Promise<void> {
+  async #run(options: RunOptions, archivedEnd?: ArchivedEnd): Promise<void> {
     const { incarnation, hasNewStore } = this.#current;
-    const data = must(this.#inspection?.data, "open data");
+    const data = { ...must(this.#inspection?.data, "open data"), archivedEnd };
     this.#inspection = undefined;
     this.#isOriginal = true;
     this.#endpoint?.forget();

@@ -1,4 +1,6 @@
+import { isMajority } from "../../../../raft/quorum.ts";
 import { ENTRY_NORMAL, type Entry } from "../../../../raft/types.ts";
+import { rollBackAdvice } from "../../archive/archived-end.ts";
 import type { MemberData } from "../../datadir/start/member-data.ts";
 import type { Replicator } from "../../replication/replicator.ts";
 import { decodeCommand } from "../../state/entry.ts";
@@ -6,7 +8,8 @@ import { askService } from "./service-questions.ts";
 
 const AUTH_CHANGE = /^auth(?!enticate$|Status$|(User|Role)(Get|List)$)/;
 
-export type StartingData = Pick<MemberData, "isBehind" | "uncommitted"> & Partial<Pick<MemberData, "restored">>;
+export type StartingData = Pick<MemberData, "isBehind" | "archivedEnd" | "uncommitted"> &
+  Partial<Pick<MemberData, "restored">>;
 
 /** Finds out whether a voter that has started and finds no leader may offer its own state to clients. */
 export class StartWithoutQuorum {
@@ -18,19 +21,22 @@ export class StartWithoutQuorum {
   #doesPeerServe: boolean | undefined;
   /** Stays true, because the data is no less outdated when that peer stops. */
   #hasMetOtherTimeline = false;
+  /** This member lacks archived entries, and a majority that has answered has elected no leader that could send them. */
+  #isClusterRolledBack = false;
   #asksAt = Number.NEGATIVE_INFINITY;
 
   constructor(replicator: Replicator, data: StartingData) {
     this.#replicator = replicator;
-    const { isBehind, uncommitted, restored } = data;
-    this.#data = { ...(isBehind && { isBehind }), uncommitted };
+    const { isBehind, archivedEnd, uncommitted, restored } = data;
+    this.#data = { ...(isBehind && { isBehind }), archivedEnd, uncommitted };
     this.#mayLackAuthChange = restored !== undefined && hasUncommittedAuthChange(restored);
   }
 
   get mayServe(): boolean {
     const { config, machine } = this.#replicator;
-    const { isBehind, uncommitted } = this.#data;
-    const mayBeReplaced = isBehind === true || this.#hasMetOtherTimeline;
+    const { isBehind, archivedEnd, uncommitted } = this.#data;
+    const isOutdated = archivedEnd === undefined ? isBehind === true : this.#isClusterRolledBack;
+    const mayBeReplaced = isOutdated || this.#hasMetOtherTimeline;
     // The files of the store show that clients may have read this revision before the start.
     const isRolledBack = machine.mvcc.currentRevision < (uncommitted?.revision ?? 0);
     if (this.#mayLackAuthChange) return false;
@@ -47,7 +53,20 @@ export class StartWithoutQuorum {
     const answers = await Promise.all(peers.map(({ id }) => askService(this.#replicator, id)));
     this.#hasMetOtherTimeline ||= answers.includes("foreign");
     this.#doesPeerServe = answers.some((answer) => typeof answer === "object" && answer.serves);
+    this.#noticeRollBack(peers.flatMap(({ id }, at) => (typeof answers[at] === "object" ? id : [])));
     this.#asksAt = env.now() + config.electionMs;
+  }
+
+  /** A member that is alone may only lag, so it serves its own state like any other. */
+  #noticeRollBack(answering: readonly bigint[]): void {
+    const { log, memberId, raft } = this.#replicator;
+    const { archivedEnd } = this.#data;
+    const present = raft.voters.filter((id) => id === memberId || answering.includes(id));
+    if (archivedEnd === undefined || this.#isClusterRolledBack || this.#doesPeerServe) return;
+    if (!raft.isBehind || !isMajority(present.length, raft.voters.length)) return;
+    this.#isClusterRolledBack = true;
+    const advice = `start all members. If no leader appears, all disks were rolled back, and ${rollBackAdvice(archivedEnd)}`;
+    log.warn({ advice }, "this member waits for a leader that has the entries in the archive");
   }
 }
 

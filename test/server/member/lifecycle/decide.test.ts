@@ -179,3 +179,16 @@ test("the archive does not hold back a member while a peer serves its timeline",
     "checkSuccessor",
   ]);
 });
+
+test("a member looks in the archive unless a peer has a leader", () => {
+  const succession = { kind: "unchecked" } as const;
+  const beside = (peer: Peer) => decide({ ...situationOf(1, settings.archive, disks.intact, [peer]), succession }).kind;
+  expect([m2.leads, m2["has no leader"]].map(beside)).toEqual(["run", "checkSuccessor"]);
+});
+
+test("of the members whose logs end before the archive, just an only voter waits", () => {
+  const archivedEnd = { timelineId: disks.intact.historyId, index: 20, revision: 15 };
+  const alone = (finding: Finding) => decide({ ...situationOf(1, settings.new, finding, []), archivedEnd });
+  expect(alone(disks.intact)).toEqual({ kind: "run", isBehind: true, archivedEnd });
+  expect(alone(disks["only voter"])).toMatchObject({ reason: expect.stringContaining("up to revision 15") });
+});

@@ -131,6 +131,7 @@ export function disksOf(own: number) {
     ...known,
     kind: "intact",
     isOnlyVoter: false,
+    lastIndex: 9,
     removedIds: [],
     latestMembers: INITIAL_MEMBERS.map((each) => record(each)),
     isSuperseded: false,

@@ -123,11 +123,11 @@ async function startSecond(stage: Stage): Promise<void> {
   other.fleet.switchOn(pod);
   await converge(other, "the start of a second cluster");
   if (kind === "foreign" || (kind === "restored" && showsLife)) await restartWith(other, pod, {});
-  await (kind === "read-only" ? stage.sleep(5_000) : expectDispute(stage, other));
+  await (kind === "read-only" ? stage.sleep(5_000) : expectDispute(stage, other, [stage, other]));
   end(stage, other);
 }
 
-/** Copies of all disks start in a network of their own, at once or when they are out of date. */
+/** Copies of all disks start in a network of their own, at once or when they are out of date. Then they wait. */
 async function startClone(stage: Stage): Promise<void> {
   const { fleet, ledger, random, sleep } = stage;
   ledger.isIdle = random.chance(0.5);
@@ -136,14 +136,18 @@ async function startClone(stage: Stage): Promise<void> {
   for (const [at, pod] of other.fleet.wanted.entries()) pod.disk = must(fleet.pods[at], "a pod").copyDisk();
   await sleep(random.logReal(1, 10_000));
   for (const pod of other.fleet.wanted) other.fleet.switchOn(pod);
-  await expectDispute(stage, other);
+  const isHeld = () => other.fleet.wanted.every(({ process }) => process?.describe().isBehindArchive);
+  await until(other, "the clone serves, or waits behind the archive", () => other.fleet.serving.length > 0 || isHeld());
+  // Both have the same peer URLs. A cluster that restarts before it has a branch takes the writes of the other for its own lost ones.
+  if (other.fleet.serving.length > 0) await expectDispute(stage, other, []);
+  else stage.checked.add("outdated clones held back");
   end(stage, other);
 }
 
 /** Within a minute after the other cluster has written, both must say so, and nothing may restore without a choice. */
-async function expectDispute(stage: Stage, other: Stage): Promise<void> {
+async function expectDispute(stage: Stage, other: Stage, mayCrash: readonly Stage[]): Promise<void> {
   stage.witness.mayNeedChoice = true;
-  await disturb(stage, other);
+  await disturb(stage, other, mayCrash);
   await awaitPromise(other);
   await until(stage, "both clusters report a rival, and a restore asks for a choice", async () => {
     if (!reportsRival(stage) || !reportsRival(other)) return false;
@@ -155,10 +159,10 @@ async function expectDispute(stage: Stage, other: Stage): Promise<void> {
 }
 
 /** Sometimes two clusters meet amid crashes, and while the store fails or lies. */
-async function disturb(stage: Stage, other: Stage): Promise<void> {
+async function disturb(stage: Stage, other: Stage, mayCrash: readonly Stage[]): Promise<void> {
   const { archive, faults, random, witness, world, sleep } = stage;
   if (random.chance(0.4)) return;
-  for (const each of [stage, other]) if (random.chance(0.5)) each.faults.begin();
+  for (const each of mayCrash) if (random.chance(0.5)) each.faults.begin();
   if (random.chance(0.5)) beginLie(stage);
   else archive.faultShare = random.pick([0.03, 0.15]);
   for (

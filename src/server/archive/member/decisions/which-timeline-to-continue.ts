@@ -8,6 +8,7 @@ import {
   impliedRecords,
   isLost,
   type LineageRecord,
+  lastRecordOfMember,
   provesObjects,
   restoredTimelines,
 } from "../../lineage.ts";
@@ -115,10 +116,11 @@ function choose(situation: Situation): Choice | MissingFact {
 
 /**
  * Returns a record that says that the timeline is in use, unless the register says so already. Other clusters watch only the
- * register. So the record is needed after the first base, and whenever another cluster has declared this timeline replaced.
+ * register. So the record is needed after the first base, and whenever another cluster has declared this timeline replaced. Each member
+ * also records its peer URLs before it first continues the timeline from there (archived-end.ts).
  */
 function runningRecord(
-  { overview, restoredAtStart, signature }: Situation,
+  { config, overview, restoredAtStart, signature }: Situation,
   timeline: string,
 ): LineageRecord | undefined {
   const { tips, records } = overview;
@@ -128,9 +130,11 @@ function runningRecord(
   const ranDuring = restored.filter((each) => each !== timeline && !earlier.includes(each));
   // A copy may have been restored while this member's last record was on its way.
   const omitsCopy = last?.writer === signature.writer && ranDuring.some((copy) => !last.ranDuring?.includes(copy));
-  if (last?.history === timeline && provesObjects(last) && !omitsCopy) return undefined;
+  const peerUrls = config.advertisePeerUrls;
+  const hasUrls = lastRecordOfMember(records, timeline, signature.writer)?.peerUrls?.join() === peerUrls.join();
+  if (last?.history === timeline && provesObjects(last) && !omitsCopy && hasUrls) return undefined;
   const implied = impliedRecords(tips, records).find((record) => record.history === timeline);
-  return { history: timeline, event: "running", ...signature, replaces: implied?.replaces ?? [], ranDuring };
+  return { history: timeline, event: "running", ...signature, replaces: implied?.replaces ?? [], ranDuring, peerUrls };
 }
 
 /** Returns the record with which a new timeline enters the register. */

@@ -6,6 +6,7 @@ import type { StateName } from "../../../../platform/member-state.ts";
 import type { Config } from "../../../config/config.ts";
 import { ConfigError } from "../../../config/flag-values.ts";
 import type { FirstStart } from "../../../datadir/start/initial-members.ts";
+import type { ArchivedEnd } from "../../../datadir/start/member-data.ts";
 import type { Split } from "../../../datadir/timeline/split.ts";
 import type { Timeline } from "../../../datadir/timeline/timeline-file.ts";
 import type { ForceOrder } from "../../../recovery/force/force-new-cluster.ts";
@@ -39,6 +40,8 @@ export interface Situation extends DiskSituation {
   readonly succession?: Succession | undefined;
   /** Set before the first start after a recovery, and while the member gives way to a sibling. */
   readonly meeting?: Meeting | undefined;
+  /** Set if the archive has entries of this cluster that the intact log lacks. */
+  readonly archivedEnd?: ArchivedEnd | undefined;
 }
 
 /** Whether the archive shows that a restore has replaced the timeline on this disk. `none` also stands for an archive that is away. */
@@ -63,7 +66,12 @@ export type Action =
   /** Makes this member the only one of its cluster. Without `order`, it follows the flag or finishes an interrupted attempt. */
   | { readonly kind: "force"; readonly order?: ForceOrder }
   /** Starts an incarnation. With `isBehind`, it must hear from a leader before it can become one. With `withdrawal`, it only serves backups. */
-  | { readonly kind: "run"; readonly isBehind: boolean; readonly withdrawal?: string }
+  | {
+      readonly kind: "run";
+      readonly isBehind: boolean;
+      readonly withdrawal?: string;
+      readonly archivedEnd?: ArchivedEnd | undefined;
+    }
   | Retire
   | Follow
   | GiveWay

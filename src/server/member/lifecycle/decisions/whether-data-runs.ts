@@ -1,6 +1,7 @@
 /** Whether a member runs with its intact data. It does unless a rule objects, so it can start while all its peers are down. */
 import { type MemberRecord, roleVersion } from "../../../../../storage/stored-json.ts";
 import { hexId } from "../../../../api/ids.ts";
+import { rollBackAdvice } from "../../../archive/archived-end.ts";
 import { HEAL_ADVICE } from "../../../datadir/files/damaged-data.ts";
 import { asTimeline } from "../../../datadir/timeline/timeline-file.ts";
 import type { Identity, Intact } from "../inspect.ts";
@@ -16,8 +17,12 @@ export function withData(situation: Situation, data: Intact): Action {
     refuseSettingsOfOtherMember(situation, data) ??
     stopOutdatedOnlyVoter(situation, data) ??
     holdReplacedTimeline(situation, data) ??
+    holdRolledBackOnlyVoter(situation, data) ??
     listenBeforeLeadingAlone(situation, data);
-  return objection ?? { kind: "run", isBehind: isLeftBehind(situation, data) };
+  if (objection !== undefined) return objection;
+  if (isLeftBehind(situation, data)) return { kind: "run", isBehind: true };
+  const { archivedEnd } = situation;
+  return { kind: "run", isBehind: archivedEnd !== undefined, archivedEnd };
 }
 
 /** Two processes with one member id could vote twice. A member also must not take the name of another one that runs. */
@@ -94,9 +99,12 @@ function holdReplacedTimeline({ config, join, succession }: Situation, { history
   if (historyId === undefined || succession === undefined || succession.kind === "none") return undefined;
   // Peers that have also started unchecked are about to stop, so they prove nothing.
   const isLate = succession.kind === "replaced" && succession.isLate;
+  const peers = presencesIn(join?.answers).filter(
+    ({ phase, view }) => phase === "running" && view?.historyId === historyId,
+  );
+  // Without a leader, this member could be elected. So it must first compare its log with the archive.
   const isStillServed =
-    !isLate &&
-    presencesIn(join?.answers).some(({ phase, view }) => phase === "running" && view?.historyId === historyId);
+    !isLate && peers.some(({ view }) => succession.kind === "replaced" || view?.leaderId !== undefined);
   if (isStillServed) return undefined;
   if (succession.kind !== "replaced") return { kind: "checkSuccessor", historyId };
   const { successor, archiveUrl } = succession;
@@ -111,6 +119,16 @@ function holdReplacedTimeline({ config, join, succession }: Situation, { history
       ? ". Keep the outdated data: it has run while the archive was away, and the archive lacks the writes of that time"
       : "");
   return { kind: "checkSuccessor", historyId, reason };
+}
+
+/**
+ * The log of an only voter has every committed entry, unless its disk was rolled back. Any other voter may only lag, so it runs, and
+ * starts no election (`MemberData.archivedEnd`).
+ */
+function holdRolledBackOnlyVoter({ config, archivedEnd }: Situation, { isOnlyVoter }: Intact): Action | undefined {
+  if (!isOnlyVoter || archivedEnd === undefined) return undefined;
+  const reason = `the data in ${config.dataDir} is an older copy: ${rollBackAdvice(archivedEnd)}`;
+  return { kind: "checkSuccessor", historyId: archivedEnd.timelineId, reason };
 }
 
 /** An only voter elects itself at once. So it first gives its peers the time to show that the cluster has grown. */

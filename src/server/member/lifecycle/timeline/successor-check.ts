@@ -1,21 +1,26 @@
 import { messageOf } from "../../../../../storage/is-error.ts";
 import { QuietLog } from "../../../../platform/logging/quiet-log.ts";
 import { type Archive, untilAborted } from "../../../archive/archive.ts";
+import { endBeyond } from "../../../archive/archived-end.ts";
 import { readRegister } from "../../../archive/lineage.ts";
 import { timelineIdOf } from "../../../archive/objects.ts";
 import { type Overview, openTimelines, readOverview } from "../../../archive/overview.ts";
 import { currentSuccessor } from "../../../archive/successor.ts";
+import type { ArchivedEnd } from "../../../datadir/start/member-data.ts";
 import { withTimeout } from "../../../replication/timers.ts";
 import type { Succession } from "../decisions/actions.ts";
 import type { LoopDeps } from "../host.ts";
+import type { Intact } from "../inspect.ts";
+import { urlsAtAllSites } from "../survey.ts";
 
 /** An archive that is away delays a start by at most this time. */
 const ANSWER_MS = 5_000;
 const LOOK_EVERY_MS = 5_000;
 
-/** Looks in the archive whether the cluster was restored while the disk of this member was away. */
+/** Looks in the archive whether the cluster has continued without the data on this disk: after a restore, or with later entries. */
 export class SuccessorCheck {
   finding: Succession = { kind: "unchecked" };
+  #archivedEnd: ArchivedEnd | undefined;
   readonly #deps: LoopDeps;
   readonly #archive: Archive;
   readonly #log: QuietLog;
@@ -29,11 +34,17 @@ export class SuccessorCheck {
     this.#log = new QuietLog(deps.env, deps.log);
   }
 
-  async look(timelineId: string): Promise<void> {
+  /** Returns the end of the archive if a log is known to end before it. The answer also holds after a restart within the process. */
+  endBeyond(timelineId: string | undefined, lastIndex: number): ArchivedEnd | undefined {
+    const end = this.#archivedEnd;
+    return end !== undefined && end.timelineId === timelineId && end.index > lastIndex ? end : undefined;
+  }
+
+  async look(timelineId: string, data: Intact): Promise<void> {
     const { env, stopSignal } = this.#deps;
     if (env.now() < this.#nextLookAt) return;
     try {
-      await this.#read(timelineId);
+      await this.#read(timelineId, data);
     } catch (error) {
       stopSignal.throwIfAborted();
       this.#log.warn(
@@ -67,12 +78,14 @@ export class SuccessorCheck {
     this.#uncheckedSince = this.#deps.env.wallClock();
   }
 
-  /** An ordinary start reads only the register, which takes a few requests. */
-  async #read(timelineId: string): Promise<void> {
+  /** An ordinary start reads only the register and the last seals, which takes a few requests. */
+  async #read(timelineId: string, { lastIndex, members, latestMembers }: Intact): Promise<void> {
     const { env, config } = this.#deps;
     const archive = this.#archive;
     const timeout = new Error(`the archive did not answer within ${ANSWER_MS} ms`);
-    const { records } = await withTimeout(env, readRegister(archive), ANSWER_MS, timeout);
+    const deadline = env.now() + ANSWER_MS;
+    const inTime = <T>(answer: Promise<T>) => withTimeout(env, answer, Math.max(0, deadline - env.now()), timeout);
+    const { records } = await inTime(readRegister(archive));
     const successor = currentSuccessor(records, timelineId, config);
     if (successor !== undefined)
       this.finding = { ...this.finding, kind: "replaced", successor, archiveUrl: archive.url };
@@ -80,6 +93,11 @@ export class SuccessorCheck {
     if (this.finding.kind === "unchecked" && records.at(-1) === undefined) return this.#postpone();
     if (this.finding.kind !== "replaced" || isInUse(await readOverview(archive), timelineId))
       this.finding = { kind: "none" };
+    // An archive that has gone away does not undo what the member has seen.
+    if (records.length === 0) return;
+    const listed = [...members, ...latestMembers].flatMap(({ peerURLs }) => peerURLs);
+    const peerUrls = [...listed, ...config.advertisePeerUrls, ...urlsAtAllSites(config)];
+    this.#archivedEnd = await inTime(endBeyond(archive, records, { timelineId, lastIndex, peerUrls }));
   }
 }
 

@@ -5,6 +5,7 @@ import type { LoopDeps } from "../../../../../src/server/member/lifecycle/host.t
 import { SuccessorCheck } from "../../../../../src/server/member/lifecycle/timeline/successor-check.ts";
 import { FakeEnv } from "../../../../support/fake-env.ts";
 import { silent } from "../../../../support/silent-logger.ts";
+import { disksOf } from "../situations.ts";
 
 const [OWN, OTHER] = ["a".repeat(16), "b".repeat(16)];
 
@@ -14,7 +15,7 @@ test("the records that a cluster has written to an empty mount point do not comp
   const check = new SuccessorCheck(deps as unknown as LoopDeps, archive as unknown as Archive);
   const isOutdatedBy = (...records: object[]) =>
     check.isFoundOutdated({ records, tips: [] } as unknown as Overview, OWN);
-  await check.look(OWN);
+  await check.look(OWN, disksOf(1).intact);
 
   const restored = { history: OWN, event: "restored", replaces: [{ history: OTHER, index: 9 }] };
   const undone = { history: OTHER, event: "chosen", replaces: [{ history: OWN, index: 9 }] };
