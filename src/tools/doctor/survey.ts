@@ -38,7 +38,7 @@ export interface SurveyedMember extends RoleFigures {
   readonly peerUrls: readonly string[];
   readonly clientUrls: readonly string[];
   readonly role: MemberRole;
-  /** Promoted replicas have continued without this member. */
+  /** Promoted replicas, or another recovered member, have continued without this member. */
   readonly isSuperseded?: boolean;
   /** False if the member was added, and has never joined. */
   readonly isStarted: boolean;
@@ -210,9 +210,10 @@ function plainUrl(url: string): string[] {
   return address?.kind === "tcp" ? [formatUrl(address)] : [];
 }
 
-/** The cluster of most of the user's addresses. */
+/** The cluster of most of the user's addresses. A superseded cluster counts only if no other answers. */
 function clusterOf(looks: readonly Look[]): bigint | undefined {
-  const answers = looks.filter(({ status }) => status !== undefined);
+  const all = looks.filter(({ status }) => status !== undefined);
+  const answers = all.every(isSuperseded) ? all : all.filter((look) => !isSuperseded(look));
   const given = answers.filter(({ isGiven }) => isGiven);
   const ids = (given.length > 0 ? given : answers).map(({ status }) => status?.header?.clusterId);
   const count = (id: bigint | undefined): number => ids.filter((other) => other === id).length;

@@ -2,6 +2,7 @@
 import { readdirSync, rmSync } from "node:fs";
 import { expect, onTestFinished, test } from "vitest";
 import { rpcs } from "../../../proto/generated/services.ts";
+import type { Diagnosis } from "../../../src/tools/doctor/diagnosis.ts";
 import { reconnecting } from "../../support/agreement.ts";
 import { type Cluster, type MemberProcess, quorate, startCluster } from "../../support/cluster.ts";
 import { run } from "../../support/etcdctl.ts";
@@ -77,6 +78,11 @@ test("members that have served alone meet: the highest revision continues, and t
   await expectOneCluster(cluster, [winner, idle]);
   expect(await cluster.client(idle).text("later")).toBe("1");
   expect(readdirSync(idle.dataDir)).toContain("removed-1");
+
+  const endpoints = `--endpoints=${loser.endpoint},${winner.endpoint}`;
+  const diagnosis: Diagnosis = JSON.parse((await run(quorate, ["doctor", endpoints, "-w", "json"])).stdout);
+  expect(diagnosis.members.map(({ name }) => name)).toEqual([idle.name, winner.name]);
+  expect(diagnosis.problems.find(({ step }) => step)?.step?.run).toEqual({ machine: loser.name, command: "heal" });
 
   await loser.kill();
   loser.start();

@@ -164,7 +164,7 @@ export const badEndpoints: Rule = (evidence) => {
 
 export const differentClusters: Rule = ({ survey }) => {
   const clusters = new Map<bigint, string[]>();
-  for (const { isGiven, status, url } of survey.looks) {
+  for (const { isGiven, status, url } of survey.looks.filter((look) => !isSuperseded(look))) {
     const id = status?.header?.clusterId;
     if (isGiven && id !== undefined) clusters.set(id, [...(clusters.get(id) ?? []), url]);
   }
