@@ -7,6 +7,8 @@ import { isTimelineId } from "../../peer/timeline-claim.ts";
 
 /** The timeline file has room for this many sources and peers. */
 const MOST = 6;
+/** The same for the bytes of all peer URLs, because a host name can be long. */
+const MOST_URL_BYTES = 450;
 
 export interface Recovery {
   /** The ids of the file and of the timelines that the data comes from or replaces, the latest first. */
@@ -46,9 +48,11 @@ interface State {
 /** `state` has its raised revision. */
 export function recoveryOf({ sources, peers, quorum }: Kinship, formerRevision: number, state: State): Recovery {
   const fitting = (items: readonly string[]): string[] => [...new Set(items)].slice(0, MOST);
+  const urls = fitting(peers);
+  while (Buffer.byteLength(JSON.stringify(urls)) > MOST_URL_BYTES) urls.pop();
   return {
     sources: fitting(sources),
-    peers: fitting(peers),
+    peers: urls,
     quorum,
     formerRevision,
     revision: state.mvcc.currentRevision,

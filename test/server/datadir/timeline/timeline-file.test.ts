@@ -1,6 +1,8 @@
 import { expect, test } from "vitest";
 import { must } from "../../../../raft/assert.ts";
+import { descentText } from "../../../../src/server/datadir/timeline/descent.ts";
 import { timelineAt } from "../../../../src/server/datadir/timeline/own-timeline.ts";
+import { recoveryOf } from "../../../../src/server/datadir/timeline/recovery.ts";
 import { readTimelineFile, writeTimelineFile } from "../../../../src/server/datadir/timeline/timeline-file.ts";
 import { MemoryDisk } from "../../../../storage/disk/memory-disk.ts";
 
@@ -38,4 +40,21 @@ test("a failover of 0.6.0 is read without the terms by which that release may un
   const failover = { ...timeline, origin: "forced", supersedes: ["00000000000000bb"] } as const;
   const released = { ...failover, lostInTerms: [2] };
   expect((await readTimelineFile(await written({ history: released }), "/member")).history).toEqual(failover);
+});
+
+test.each([10, 50, 120, 253])("two recoveries fit into the file, with host names of %i letters", async (letters) => {
+  const most = 999_999_999_999_999;
+  const numbers = [...Array(30).keys()];
+  const point = { history: `branch-${timeline.id}-000000cc`, index: most };
+  const descent = descentText({ parent: point, replaces: numbers.map(() => point) });
+  const kinship = {
+    sources: numbers.map((number) => String(number).padStart(16, "0")),
+    peers: numbers.map((number) => `https://${String(number).padEnd(letters, "x")}:2380`),
+    quorum: 4,
+  };
+  const recovery = recoveryOf(kinship, most, { mvcc: { currentRevision: most }, auth: { revision: most } });
+  expect(recovery.peers[0]).toBe(kinship.peers[0]);
+  const history = { ...timeline, descent, recovery };
+  const record = { history, forced: { history, term: most } };
+  expect(await readTimelineFile(await written(record), "/member")).toEqual({ ...record, isDamaged: false });
 });
