@@ -98,7 +98,7 @@ function addRoles(page: MetricPage, server: Server): void {
     const lagMs = server.replicaLagMs();
     return lagMs === undefined ? [] : lagMs / 1_000;
   });
-  page.gauge("quorate_superseded", "1 if promoted replicas have continued without this member, otherwise 0.", () =>
+  page.gauge("quorate_superseded", "1 if the cluster has continued without this member, otherwise 0.", () =>
     server.withdrawn.reason === SUPERSEDED ? 1 : 0,
   );
 }

@@ -114,8 +114,8 @@ async function betterSourcesOf(
   const superseded = supersededMark(timeline?.id ?? "");
   if ((await disk.list(memberDirOf(place))).some((name) => name.startsWith(superseded))) {
     lines.push(
-      "warning: this data is superseded. Promoted replicas have continued without this member, and may have later writes. The " +
-        "restore founds a second cluster beside theirs, so keep their clients away from it",
+      "warning: this data is superseded. The cluster has continued without this member, and may have later writes. The " +
+        "restore founds a second cluster beside that one, so keep its clients away from the new one",
     );
   }
   if (hasOtherMembers !== false && !hasSurveyed) {
