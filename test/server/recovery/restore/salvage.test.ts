@@ -398,7 +398,9 @@ describe("authentication", () => {
     await member.write({ authUserAdd }, ...ENABLE_AUTH.slice(1), put("a", "1"));
     await member.stop();
     const several = "--initial-cluster=default=http://localhost:2380,b=http://localhost:2381";
-    expect((await restore(source, target, withPassword(), several, "--bump-revision=0")).err).toContain("a cluster of one member");
+    expect((await restore(source, target, withPassword(), several, "--bump-revision=0")).err).toContain(
+      "a cluster of one member",
+    );
     expect((await restore(source, target, withPassword())).code).toBe(0);
     await expectProtected();
     expect(await valuesIn(target)).toEqual({ a: "1" });
