@@ -44,7 +44,6 @@ import { promoteIfMarked } from "./lifecycle/joining/self-promotion.ts";
 import { sourceOfRunning } from "./lifecycle/own-source.ts";
 import { Rescue, type RescueDeps } from "./lifecycle/sites/rescue.ts";
 import { KnownTimeline } from "./lifecycle/timeline/known-timeline.ts";
-import type { SiblingWatch } from "./lifecycle/timeline/siblings.ts";
 import { TimelineKeeper } from "./lifecycle/timeline/timeline-keeper.ts";
 import { createServer, type MemberParts, RoleListeners } from "./member-server.ts";
 import { createPeerRoutes } from "./peer-routes.ts";
@@ -65,6 +64,12 @@ import { Watches } from "./watches.ts";
 const AFTER_HANDOVER_MS = 100;
 
 type Autopilot = Part & { readonly ready: Promise<void> };
+
+export interface SiblingWatch extends Part {
+  readonly ready: Promise<void>;
+  /** Called for each response that shows a revision. */
+  readonly noteClient: () => void;
+}
 
 export interface MemberDeps extends ReplicatorDeps, RestartDeps {
   /** The clock of leases, simple tokens and automatic compaction, which tests move forward. The default is `env`. */

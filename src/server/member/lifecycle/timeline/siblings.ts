@@ -12,9 +12,9 @@ import { hasWrites } from "../../../datadir/timeline/recovery.ts";
 import type { Timeline } from "../../../datadir/timeline/timeline-file.ts";
 import type { PeerHttpAnswer } from "../../../peer/transport.ts";
 import { type Answered, lists, type Meeting, type Standing, standingsAt } from "../../../recovery/standing.ts";
-import type { Part } from "../../../replication/part.ts";
 import type { Replicator } from "../../../replication/replicator.ts";
 import type { ClusterKeeper } from "../../cluster/cluster-keeper.ts";
+import type { SiblingWatch } from "../../member.ts";
 import type { GiveWay, Retire } from "../decisions/actions.ts";
 import { afterMeetingSiblings, areSiblings } from "../decisions/which-sibling-continues.ts";
 import type { LoopDeps } from "../host.ts";
@@ -24,12 +24,6 @@ import { hasUrls } from "../joining/presences.ts";
 import { timely } from "../joining/repetition.ts";
 import { sourceOfRunning } from "../own-source.ts";
 import { ASK_MS, isFollowing, urlsAtAllSites } from "../survey.ts";
-
-export interface SiblingWatch extends Part {
-  readonly ready: Promise<void>;
-  /** Called for each response that shows a revision. */
-  readonly noteClient: () => void;
-}
 
 type State = Pick<MemberData, "machine" | "memberId">;
 
