@@ -1,9 +1,10 @@
-import { cp, mkdir, readdir, writeFile } from "node:fs/promises";
+import { cp, mkdir, readdir, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { beforeEach, describe, expect, test } from "vitest";
+import { beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { encode } from "../../../proto/codec.ts";
 import { KeyValue } from "../../../proto/generated/mvccpb.ts";
 import { ENTRY_NORMAL } from "../../../raft/types.ts";
+import { variableOf } from "../../../src/server/config/sources.ts";
 import { release } from "../../../src/server/datadir/start/member-data.ts";
 import { raisedByClock } from "../../../src/server/datadir/timeline/raised-revision.ts";
 import { readTimelineFile } from "../../../src/server/datadir/timeline/timeline-file.ts";
@@ -182,6 +183,41 @@ describe("quorate restore", () => {
     expect(code, err).toBe(0);
     const { recovery } = await readTimelineFile(nodeDisk, join(dir, "member"));
     expect([recovery?.formerRevision, recovery?.quorum]).toEqual([501, undefined]);
+  });
+
+  /** Gives this process the variables of member a, whose log has its own directory. */
+  function setVariables(): { dir: string; walDir: string } {
+    const [dir, walDir] = [join(root, "a"), join(root, "log")];
+    for (const [name, value] of Object.entries({ ...A, "data-dir": dir, "wal-dir": walDir }))
+      vi.stubEnv(variableOf(name), value);
+    onTestFinished(() => void vi.unstubAllEnvs());
+    return { dir, walDir };
+  }
+
+  test("takes the variables of a member, also if --data-dir repeats its directory", async () => {
+    const { dir, walDir } = setVariables();
+    for (const more of [[], [`--data-dir=${dir}/`, "--discard-own-data"]]) {
+      const { code, out, err } = await typed(["restore", file, ...more]);
+      expect(code, err).toBe(0);
+      expect(out).toContain("(a) of 1");
+      await release(await openMember({ ...A, "data-dir": dir, "wal-dir": walDir }));
+    }
+  });
+
+  test("another directory, a drill and etcd's names take no variable of a member", async () => {
+    const { dir } = setVariables();
+    for (const [program, ...words] of [
+      ["quorate", "restore", `--data-dir=${root}/copy`, "--discard-own-data"],
+      ["quorate", "restore", `--data-dir=${dir}`, "--drill"],
+      ["etcdutl", "snapshot", "restore", `--data-dir=${dir}`],
+      ["etcdctl", "snapshot", "restore", `--data-dir=${dir}`],
+    ] as const) {
+      const { code, out, err } = await typed([...words, file], {}, program);
+      expect(code, err).toBe(0);
+      expect(out).toContain("(default) of 1");
+      await rm(dir, { recursive: true, force: true });
+    }
+    expect(await left()).toEqual(["copy"]);
   });
 
   test("--config-file must exist, and name the members", async () => {

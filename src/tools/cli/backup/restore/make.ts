@@ -9,6 +9,7 @@ import { ThreadedArchive } from "../../../../server/archive/thread/threaded-arch
 import { isArchiveUrl } from "../../../../server/config/archive.ts";
 import { type Config, checkInitialCluster, parseConfig } from "../../../../server/config/config.ts";
 import { ConfigError } from "../../../../server/config/flag-values.ts";
+import { readEnvironment } from "../../../../server/config/sources.ts";
 import { MARKS, setMark } from "../../../../server/datadir/files/markers.ts";
 import { createForOwner } from "../../../../server/datadir/files/run-by-root.ts";
 import { type DataDirs, hasStore } from "../../../../server/datadir/files/state-files.ts";
@@ -59,7 +60,7 @@ export const FINISHED =
 export function makerCommand(noSource: string, make: Make, keepsRevision = false): RunWithStores {
   return async (invocation) => {
     try {
-      const line = argumentsOf(invocation, noSource);
+      const line = argumentsOf(invocation, noSource, invocation.program === "quorate" && !keepsRevision);
       const replacesData = await isRestoreInPlace(line, invocation);
       // Members that are listed together need the same revision, which only the operator can choose for all of them.
       const isDefault = line.bumpRevision === "auto" && line.config.initialCluster.length === 1;
@@ -170,16 +171,30 @@ export function askUnlessGiven(flags: Flags, terminal: Terminal, signal: AbortSi
 /** In the image, a relative data directory must be on the volume where the member will look for it. */
 const imageEnvironment = () => ({ QUORATE_IN_IMAGE: process.env["QUORATE_IN_IMAGE"] });
 
-/** Returns the settings with which a member starts, from --config-file or from flags that only a member has. Throws ConfigError. */
+/** Another --data-dir is a copy beside the member of the variables, and must get neither that member's log nor its address. */
+function isMemberOfVariables(dataDir: string | undefined, err: (text: string) => void): boolean {
+  const { ETCD_CONFIG_FILE: file, ETCD_DATA_DIR: memberDir } = process.env;
+  if (!file && readEnvironment(process.env, new Map(), { warnings: [], ignored: [] }).size === 0) return false;
+  if (dataDir === undefined || (!file && memberDir && resolve(memberDir) === resolve(dataDir))) return true;
+  err(
+    "note: a restore into another directory ignores the ETCD_* variables. To restore their member, name its directory with ETCD_DATA_DIR instead of --data-dir\n",
+  );
+  return false;
+}
+
+/** Returns the settings with which a member starts, from --config-file, its flags or its variables. Throws ConfigError. */
 function memberSettings(
   given: ReadonlyMap<string, string>,
   memberWords: readonly string[],
+  takesVariables: boolean,
   err: (text: string) => void,
 ): Config | undefined {
   const path = given.get("config-file");
-  if (path === undefined && memberWords.length === 0) return undefined;
+  const hasOnlyVariables = path === undefined && memberWords.length === 0;
+  if (hasOnlyVariables && !(takesVariables && isMemberOfVariables(given.get("data-dir"), err))) return undefined;
   const shared = newMemberFlags.filter(({ name }) => given.has(name)).map(({ name }) => `--${name}=${given.get(name)}`);
-  const words = [...memberWords, ...(path === undefined ? shared : [`--config-file=${path}`])];
+  // As with a file, the flags of this command override the variables afterwards.
+  const words = hasOnlyVariables ? [] : [...memberWords, ...(path === undefined ? shared : [`--config-file=${path}`])];
   const env = path === undefined ? process.env : given.has("data-dir") ? {} : imageEnvironment();
   const parsed = parseConfig(words, env, (file) => readFileSync(file, "utf8"));
   if (path === "" || parsed.kind !== "run") throw new Error("flag needs an argument: --config-file");
@@ -215,17 +230,17 @@ export function valuesOfDrill(inFile: Config | undefined, given: ReadonlyMap<str
 }
 
 /** Throws ConfigError. */
-function argumentsOf(invocation: Invocation, noSource: string): CommandLine {
+function argumentsOf(invocation: Invocation, noSource: string, takesVariables: boolean): CommandLine {
   const { args: words, flags, deps, command } = invocation;
   const { given } = flags;
   const operands = command.takesMemberFlags ? operandsIn(words) : [...words.keys()];
   const args = words.filter((_, at) => operands.includes(at));
   const memberWords = words.filter((_, at) => !operands.includes(at));
   checkSyntax({ ...invocation, args: memberWords });
-  const inFile = memberSettings(given, memberWords, deps.err);
+  const isDrill = given.has("drill") && flags.bool("drill");
+  const inFile = memberSettings(given, memberWords, takesVariables && !isDrill, deps.err);
   // Among all flags of a member, --initial-cluster is only a setting, and does not say that the others are restored too.
   const namesMembers = given.has("initial-cluster") && memberWords.length === 0;
-  const isDrill = given.has("drill") && flags.bool("drill");
   const ofFile = new Map(isDrill ? valuesOfDrill(inFile, given) : inFile && valuesOf(inFile));
   const value = (name: string): string => given.get(name) ?? ofFile.get(name) ?? flags.text(name);
   if (value("data-dir") === "") throw new Error(NO_DATA_DIR);
