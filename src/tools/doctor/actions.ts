@@ -18,10 +18,12 @@ export const firstStepOf = ({ nextStep: text, step, command, machine }: Problem)
 
 /** Returns what follows the text of the instruction. */
 export function actionsOf({ step, command, machine }: Instruction): Action[] {
-  if (command !== undefined) return [machine === undefined ? { command } : { text: `On ${machine}:`, command }];
-  if (step === undefined) return [];
+  if (step === undefined) {
+    if (command === undefined) return [];
+    return [machine === undefined ? { command } : { text: `On ${machine}:`, command }];
+  }
   const { stop, run, start } = step;
-  const actions: Action[] = [];
+  const actions: Action[] = command === undefined ? [] : [{ text: "Run:", command }];
   if (stop.length > 0) actions.push({ text: `Stop ${listed(stop)}.` });
   if (run !== undefined) {
     const line = ["quorate", run.command, ...(run.flags ?? [])].join(" ");

@@ -42,7 +42,7 @@ export interface Problem {
   readonly ifIgnored: string;
   /** The reason for `command` or `step`. Without them, it is the whole step. */
   readonly nextStep: string;
-  /** A line for a POSIX shell. */
+  /** A line for a POSIX shell. It comes before `step`. */
   readonly command?: string | undefined;
   /** Where `command` runs, if not on the machine of the doctor. */
   readonly machine?: string | undefined;

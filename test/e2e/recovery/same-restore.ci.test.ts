@@ -7,6 +7,7 @@ import { reconnecting } from "../../support/agreement.ts";
 import { type Cluster, type MemberProcess, quorate, startCluster } from "../../support/cluster.ts";
 import { run } from "../../support/etcdctl.ts";
 import { until } from "../../support/until.ts";
+import { stepsOf } from "../../tools/doctor/made-up-cluster.ts";
 import { joinCluster, readiness, TIMING } from "../membership/join-cluster.ts";
 
 const ACCEPT = ["--discard-own-data", "--confirm-lost", "--yes"];
@@ -82,7 +83,11 @@ test("members that have served alone meet: the highest revision continues, and t
   const endpoints = `--endpoints=${loser.endpoint},${winner.endpoint}`;
   const diagnosis: Diagnosis = JSON.parse((await run(quorate, ["doctor", endpoints, "-w", "json"])).stdout);
   expect(diagnosis.members.map(({ name }) => name)).toEqual([idle.name, winner.name]);
-  expect(diagnosis.problems.find(({ step }) => step)?.step?.run).toEqual({ machine: loser.name, command: "heal" });
+  const problem = diagnosis.problems.find(({ step }) => step);
+  expect(problem?.step?.run).toEqual({ machine: loser.name, command: "heal" });
+  expect(stepsOf(problem)).toMatch(
+    new RegExp(`1\\. Run: \\S+ snapshot save .*${loser.endpoint} 2\\. Stop .* quorate heal`),
+  );
 
   await loser.kill();
   loser.start();

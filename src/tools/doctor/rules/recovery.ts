@@ -1,8 +1,8 @@
 /** Gives the problems of lost data and of a lost quorum their next step, from the plan that the commands follow too. */
-import { type NextStep, nextStep } from "../../../server/recovery/next-step.ts";
-import { withAdvice } from "../advice.ts";
+import { type NextStep, nextStep, type Step } from "../../../server/recovery/next-step.ts";
+import { savingWrites, withAdvice } from "../advice.ts";
 import type { Problem } from "../diagnosis.ts";
-import type { Evidence } from "../evidence.ts";
+import type { Advice, Evidence } from "../evidence.ts";
 import { isOfCertificate } from "../faults.ts";
 import { listed } from "../wording.ts";
 import { NO_PROCESS } from "./addresses.ts";
@@ -109,13 +109,22 @@ function withStart(
   );
 }
 
-function withCommand(
-  problems: readonly Problem[],
-  { step, text, otherwise }: NextStep,
-  { hasLeader }: Evidence,
-): Problem[] {
+/** A member that has left its cluster serves its snapshot only until it is healed. */
+function savingBefore({ run }: Step, evidence: Evidence): Advice | undefined {
+  const look = evidence.survey.looks.find(({ source }) => source?.kind === "withdrawn" && source.name === run?.machine);
+  return look && run?.command === "heal" ? savingWrites(evidence, run.machine, look.url) : undefined;
+}
+
+function withCommand(problems: readonly Problem[], { step, text, otherwise }: NextStep, evidence: Evidence): Problem[] {
+  const { hasLeader } = evidence;
   const isSymptom = ({ kind }: Problem): boolean => OF_STUCK.test(kind) || (!hasLeader && OF_MISSING.test(kind));
-  const advice = { nextStep: text, step, laterSteps: otherwise && [otherwise] };
+  const saving = savingBefore(step, evidence);
+  const advice = {
+    nextStep: saving ? `${saving.nextStep} ${text}` : text,
+    command: saving?.command,
+    step,
+    laterSteps: otherwise && [otherwise],
+  };
   const first = problems.find(isSymptom);
   if (first === undefined) {
     const leftOut: Problem = {
