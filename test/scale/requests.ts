@@ -60,7 +60,7 @@ export const REQUESTS: { readonly [Name in MethodName]: (draw: Draw & Known) => 
     memberID: random.pick(memberIds),
     alarm: random.below(3),
   }),
-  MaintenanceStatus: () => ({ withTimeline: false }),
+  MaintenanceStatus: ({ random }) => ({ withTimeline: random.chance(0.5) }),
   MaintenanceDefragment: nothing,
   MaintenanceHash: nothing,
   MaintenanceHashKV: (draw) => ({ revision: draw.random.pick([0, someRevision(draw)]) }),

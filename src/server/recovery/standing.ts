@@ -46,7 +46,7 @@ const isStanding = shape<Standing>({
   follows: optional(text),
 });
 
-export const STANDING: UntimedQuestion<Standing> = {
+export const RECOVERY: UntimedQuestion<Standing> = {
   method: "GET",
   path: RECOVERY_PATH,
   read: ({ body }) => parseAs(isStanding, body),
@@ -61,7 +61,7 @@ export const lists = ({ listed }: Standing, urls: readonly string[]): boolean =>
 export async function standingsAt(urls: readonly string[], timeoutMs: number, deps: PeerAsker): Promise<Answered[]> {
   const ask = async (url: string): Promise<Answered | []> => {
     if (parseAddress(url) === undefined) return [];
-    const standing = answerIn(await outcomeOf(STANDING, deps.askPeer(url, STANDING.path, timeoutMs)));
+    const standing = answerIn(await outcomeOf(RECOVERY, deps.askPeer(url, RECOVERY.path, timeoutMs)));
     return standing?.urls.includes(url) ? { ...standing, url } : [];
   };
   return (await Promise.all([...new Set(urls)].map(ask))).flat();

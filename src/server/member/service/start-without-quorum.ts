@@ -61,8 +61,8 @@ export class StartWithoutQuorum {
   #noticeRollBack(answering: readonly bigint[]): void {
     const { log, memberId, raft } = this.#replicator;
     const { archivedEnd } = this.#data;
-    const present = raft.voters.filter((id) => id === memberId || answering.includes(id));
     if (archivedEnd === undefined || this.#isClusterRolledBack || this.#doesPeerServe) return;
+    const present = raft.voters.filter((id) => id === memberId || answering.includes(id));
     if (!raft.isBehind || !isMajority(present.length, raft.voters.length)) return;
     this.#isClusterRolledBack = true;
     const advice = `start all members. If no leader appears, all disks were rolled back, and ${rollBackAdvice(archivedEnd)}`;
