@@ -101,7 +101,13 @@ export interface MemberDeps extends ReplicatorDeps, RestartDeps {
   /** For --join (lifecycle/joining/autopilot.ts). The member is ready only when this part is. */
   readonly createAutopilot?: (replicator: Replicator, cluster: ClusterKeeper) => Autopilot;
   /** For a recovered cluster (lifecycle/timeline/siblings.ts). The member is ready only when this part is. */
-  readonly watchSiblings?: (replicator: Replicator, cluster: ClusterKeeper) => SiblingWatch | undefined;
+  readonly watchSiblings?: (
+    replicator: Replicator,
+    cluster: ClusterKeeper,
+    after: Promise<void>,
+  ) => SiblingWatch | undefined;
+  /** The member is ready only when this part is. */
+  readonly checkRivals?: (replicator: Replicator, cluster: ClusterKeeper) => { readonly ready: Promise<void> };
 }
 
 export interface Member {
@@ -258,7 +264,9 @@ function createParts(
 function run(parts: MemberParts, autopilot: Autopilot | undefined, deps: MemberDeps): Member {
   const { entryDeaths, disk, onFatal } = deps;
   const { replicator, access, watches, leases, upkeep, cluster, roles } = parts;
-  const siblings = deps.watchSiblings?.(replicator, cluster);
+  const rivals = deps.checkRivals?.(replicator, cluster);
+  const { ready: hasNoRival } = rivals ?? cluster;
+  const siblings = deps.watchSiblings?.(replicator, cluster, hasNoRival);
   replicator.run([
     access,
     watches,
@@ -282,7 +290,7 @@ function run(parts: MemberParts, autopilot: Autopilot | undefined, deps: MemberD
     ...(entryDeaths ? [entryDeaths] : []),
   ]);
   const { ready: isListed } = autopilot ?? cluster;
-  const isMember = siblings ? Promise.all([isListed, siblings.ready]).then(() => undefined) : isListed;
+  const isMember = Promise.all([isListed, hasNoRival, siblings?.ready]).then(() => undefined);
   const { archiver } = parts;
   const joined = archiver ? isMember.then(() => archiver.checked) : isMember;
   const checkOwnStore = () => upkeep.corruptionCheck.checkOwnStore();

@@ -76,8 +76,8 @@ function plannedStep(processes: readonly Source[], silentMachines: readonly stri
 
   const isAnswering = (name: string): boolean => sources.some((source) => source.name === name);
   const listed = plan.silent.map(labelOfListed).filter((name) => !isAnswering(name));
-  // A recovery leaves members out of the list. Any other cluster has removed the members that it does not list.
-  const mayBeUnlisted = plan.kind !== "serving" || isRecovered(plan.cluster);
+  // A recovery leaves members out of the list. Any other cluster that had them has removed the members that it does not list.
+  const mayBeUnlisted = plan.kind !== "serving" || isRecovered(plan.cluster) || plan.cluster.isLone;
   const isNamed = plan.silent.every(({ name }) => name !== "");
   const silent = isNamed && (listed.length >= silentMachines.length || !mayBeUnlisted) ? listed : silentMachines;
   const recovery =
@@ -85,7 +85,8 @@ function plannedStep(processes: readonly Source[], silentMachines: readonly stri
   const [only] = sources.length === 0 && silent.length === 1 ? silent : [];
   const start = startOf(silent, only ? restoreOfOnly(only) : recovery);
   if (start === undefined) return recovery;
-  return plan.kind === "serving" && plan.silent.length === 0 ? { ...start, text: LEFT_OUT } : start;
+  const isLeftOut = plan.kind === "serving" && isRecovered(plan.cluster) && plan.silent.length === 0;
+  return isLeftOut ? { ...start, text: LEFT_OUT } : start;
 }
 
 function startOf(start: readonly string[], ifLost?: NextStep): NextStep | undefined {

@@ -144,9 +144,10 @@ const byRevision = (a: Source, b: Source): number => (b.extent?.revision ?? 0) -
 export const isRecovered = ({ timeline }: Source): boolean =>
   timeline?.origin === "restored" || timeline?.origin === "forced";
 
-/** The revisions of a foreign cluster mean nothing here. Only a branch counts, or the result of another recovery. */
+/** The revisions of a foreign cluster mean nothing here. Only a branch counts, another recovery, or one that has taken writes. */
 function isAheadOf(holder: Holder, cluster: Source): boolean {
-  const isRelated = isSameTimeline(holder, cluster) || (isRecovered(holder) && isRecovered(cluster));
+  const hasWrites = holder.extent.revision > (holder.timeline?.firstRevision ?? Infinity);
+  const isRelated = isSameTimeline(holder, cluster) || (isRecovered(holder) && (isRecovered(cluster) || hasWrites));
   const isUsable = holder.extent.lacks.length === 0 && !holder.hasLostFiles && !holder.isSuperseded;
   return isRelated && isUsable && byRevision(holder, cluster) < 0 && !hasReplaced(cluster, holder);
 }
@@ -171,7 +172,10 @@ export function isStrayBeside(source: Source, other: Source): boolean {
   const isUnraised = timeline.origin === "founded" || (timeline.origin === "forced" && extent.revision < LEAST_RAISE);
   if (!isUnraised || other.extent === undefined) return false;
   // The unapplied entries of a running member are not known to be committed.
-  if (other.extent.revision + (other.kind === "running" ? 0 : other.extent.unapplied) <= extent.revision) return false;
+  const isLower = other.extent.revision + (other.kind === "running" ? 0 : other.extent.unapplied) <= extent.revision;
+  // The revisions of a foreign cluster of one cannot be compared with those of the cluster in its settings.
+  const isForeign = source.isLone === true && isMember(other) && source.clusterId !== other.clusterId;
+  if (isLower && !isForeign) return false;
   if (!isMember(other)) return other.hasOwnPeerUrls === true && other.timeline?.parent !== timeline.id;
   const { since, parent } = other.timeline ?? {};
   // A recovery from that data has continued with one member, and later than the stray cluster began.

@@ -45,6 +45,8 @@ export interface SourceTimeline {
   readonly since?: string | undefined;
   /** The id of the timeline whose data a recovery has used. */
   readonly parent?: string | undefined;
+  /** The revision with which a recovery has begun it. A higher one shows a write. */
+  readonly firstRevision?: number | undefined;
   /** The timelines whose replicas were promoted on the way to this one. */
   readonly supersedes?: readonly string[] | undefined;
 }
@@ -67,6 +69,8 @@ export interface Source {
   readonly joins?: boolean | undefined;
   /** Promoted replicas have continued without this member. */
   readonly isSuperseded?: boolean | undefined;
+  /** Its cluster has never had another member, although its settings name some. */
+  readonly isLone?: boolean | undefined;
   /** The files were deleted, so the data ends with the process. */
   readonly hasLostFiles?: boolean | undefined;
   /** Of an empty member: its archive has data, and only an operator restores that. */
@@ -99,6 +103,7 @@ export const isSource = shape<Source>({
       origin: optional(text),
       since: optional(text),
       parent: optional(text),
+      firstRevision: optional(count),
       supersedes: optional(list(text)),
     }),
   ),
@@ -108,6 +113,7 @@ export const isSource = shape<Source>({
   hasAuth: optional(flag),
   joins: optional(flag),
   isSuperseded: optional(flag),
+  isLone: optional(flag),
   hasLostFiles: optional(flag),
   awaitsRestore: optional(flag),
   hasTlsFailure: optional(flag),

@@ -160,7 +160,7 @@ export function listedMembers(members: readonly MemberRecord[]): ListedMember[] 
 
 export function sourceTimeline(timeline: Timeline | undefined): SourceTimeline | undefined {
   if (timeline === undefined) return undefined;
-  const { id, origin, since, descent, supersedes } = timeline;
+  const { id, origin, since, descent, supersedes, recovery } = timeline;
   const parent = parseDescent(descent)?.parent.history;
-  return { id, origin, since, supersedes, parent: parent && timelineIdOf(parent) };
+  return { id, origin, since, supersedes, parent: parent && timelineIdOf(parent), firstRevision: recovery?.revision };
 }

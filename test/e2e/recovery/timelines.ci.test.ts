@@ -95,12 +95,13 @@ test.each([true, false])(
     for (const member of emptied) await member.logged("this member starts no election");
     await stop(cluster.members);
 
-    // It does not stop them if they already run.
+    // It does not stop them if they already run, and does not serve beside them.
     await cluster.start(emptied);
     const returned = cluster.replace(forced, old.variant([`--data-dir=${aside}`]));
-    await cluster.start([returned]);
-    await returned.logged(OTHER);
-    expect([await keysAt(cluster, returned), await keysAt(cluster, fresh)]).toEqual([["old"], ["new"]]);
+    returned.start();
+    await returned.logged("still serves in a cluster with a member at this peer URL");
+    await expect(keysAt(cluster, returned)).rejects.toThrow();
+    expect(await keysAt(cluster, fresh)).toEqual(["new"]);
   },
 );
 

@@ -21,6 +21,7 @@ import { type Finding, isNamedCorrupt } from "./inspect.ts";
 import { Autopilot } from "./joining/autopilot.ts";
 import type { Channel } from "./joining/channel.ts";
 import { urlsAtAllSites } from "./survey.ts";
+import { RivalCheck } from "./timeline/rival-check.ts";
 import type { Siblings } from "./timeline/siblings.ts";
 import type { SuccessorCheck } from "./timeline/successor-check.ts";
 
@@ -203,7 +204,8 @@ export class Incarnation {
         this.#setState("withdrawn", reason);
       },
       onRemoved: () => this.#removed(data),
-      watchSiblings: (replicator, cluster) => siblings?.watch(replicator, cluster, onSuperseded),
+      watchSiblings: (replicator, cluster, after) => siblings?.watch(replicator, cluster, after, onSuperseded),
+      checkRivals: (replicator, cluster) => new RivalCheck(replicator, cluster, this.#deps),
       ...(channel && {
         createAutopilot: (replicator, cluster) => {
           this.autopilot = new Autopilot(replicator, cluster, channel, {

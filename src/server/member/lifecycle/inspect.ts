@@ -13,6 +13,7 @@ import { membersAfter } from "../../datadir/start/members-ahead.ts";
 import { findObstacle, type Obstacle } from "../../datadir/start/obstacles.ts";
 import { tornEntry } from "../../datadir/start/torn-force.ts";
 import { pendingRaise } from "../../datadir/timeline/forced-raise.ts";
+import { hasWrites } from "../../datadir/timeline/recovery.ts";
 import type { Timeline } from "../../datadir/timeline/timeline-file.ts";
 import type { ArchiveFinding } from "./joining/messages.ts";
 
@@ -32,6 +33,8 @@ export interface Intact extends Identity {
   readonly ids: WalMetadata;
   readonly members: readonly MemberRecord[];
   readonly isOnlyVoter: boolean;
+  /** If a recovery has begun the timeline, and clients have written since: the peer URLs of the cluster that it has replaced. */
+  readonly replacedUrls?: readonly string[] | undefined;
   /** The index of the last entry in the log, committed or not. */
   readonly lastIndex: number;
   /** The members and the removed members at the end of the log. */
@@ -115,6 +118,7 @@ export function blockedByDamage(error: unknown): Finding & { readonly kind: "blo
 }
 
 export function inspectOpenData(config: Config, data: MemberData): Inspection {
+  const recovery = data.timeline.history?.recovery;
   const members = data.ahead.cluster.members();
   const latest = membersAfter(data.machine.cluster, data.restored.entries, config.maxLearners);
   const finding: Intact = {
@@ -125,6 +129,7 @@ export function inspectOpenData(config: Config, data: MemberData): Inspection {
     members,
     isOnlyVoter: confStateOf(members).voters.join() === String(data.memberId),
     lastIndex: Math.max(data.wal.lastIndex, data.machine.appliedIndex),
+    replacedUrls: recovery && hasWrites(recovery, data.machine) ? recovery.peers : undefined,
     latestMembers: latest.members(),
     removedIds: latest.removed(),
     isSuperseded: data.isSuperseded,

@@ -17,6 +17,7 @@ import { CORRUPT_LACK, type Source } from "../../recovery/source.ts";
 import { listedMembers, sourceOnDisk, sourceTimeline } from "../../recovery/survey.ts";
 import type { Replicator } from "../../replication/replicator.ts";
 import { isNamedCorrupt } from "./inspect.ts";
+import { urlsAtAllSites } from "./survey.ts";
 
 const WAITING_STATES: readonly StateName[] = ["waiting", "healing", "joining", "removed"];
 
@@ -40,6 +41,8 @@ export function sourceOfRunning(replicator: Replicator, timeline: Timeline | und
     hasAlarm: machine.alarms.list(AlarmType.NONE).some(({ memberID }) => memberID === memberId),
     hasAuth: machine.auth.isEnabled,
     isSuperseded: withdrawn.reason?.message === SUPERSEDED.message,
+    isLone:
+      machine.cluster.members().length + machine.cluster.removed().length === 1 && urlsAtAllSites(config).length > 0,
     hasLostFiles: withdrawn.reason?.message === DATA_LOST.message,
   };
 }
@@ -62,6 +65,7 @@ interface Progress {
   readonly successorCheck?:
     | { endBeyond(timelineId: string | undefined, lastIndex: number): ArchivedEnd | undefined }
     | undefined;
+  readonly archivedRival?: Source["archivedRival"];
 }
 
 /** Answers the surveys of peers and of the doctor, in every state of the process. */
@@ -77,9 +81,11 @@ export class OwnSource {
   }
 
   readonly describe = (): Source => {
-    const { deps, member, awaitsRestore, successorCheck } = this.#progress();
+    const { deps, member, awaitsRestore, archivedRival, successorCheck } = this.#progress();
     const waiting = deps.env.now() < this.#repairsUntil ? undefined : this.#waitingData?.source;
-    const idle: Source = waiting ? { ...waiting, awaitsRestore } : { kind: "busy", name: deps.config.name };
+    const idle: Source = waiting
+      ? { ...waiting, awaitsRestore, archivedRival }
+      : { kind: "busy", name: deps.config.name };
     const hasTlsFailure = deps.hasTlsFailure?.();
     const source = member?.describe() ?? { ...idle, isHealCommand: this.isHealCommand, hasTlsFailure };
     const end = source.extent && successorCheck?.endBeyond(source.timeline?.id, source.extent.index);

@@ -34,6 +34,7 @@ import { JoinEndpoint } from "./joining/endpoint.ts";
 import { isAt, isSameCluster, runningMembers } from "./joining/presences.ts";
 import { OwnSource } from "./own-source.ts";
 import { isFollowing, NO_SURVEY, Surveyor } from "./survey.ts";
+import { FormerCluster } from "./timeline/former-cluster.ts";
 import { Siblings } from "./timeline/siblings.ts";
 import { SuccessorCheck } from "./timeline/successor-check.ts";
 import { Waiting } from "./waiting.ts";
@@ -79,6 +80,7 @@ export class MemberRunner {
   readonly #stopping = new AbortController();
   readonly #archived: ArchivedCluster | undefined;
   readonly #successorCheck: SuccessorCheck | undefined;
+  readonly #formerCluster: FormerCluster | undefined;
   readonly #siblings: Siblings;
   readonly #state: CurrentState;
   #deps: LoopDeps & RunnerEvents;
@@ -107,14 +109,17 @@ export class MemberRunner {
       expectRepairUntil: (time) => this.#ownSource.expectRepairUntil(time),
     };
     this.#archived = host.archive && new ArchivedCluster(this.#deps, host.archive);
-    if (host.archive && !config.archive?.isReadOnly)
+    if (host.archive && !config.archive?.isReadOnly) {
       this.#successorCheck = new SuccessorCheck(this.#deps, host.archive);
+      this.#formerCluster = new FormerCluster(this.#deps, host.archive, this.#successorCheck);
+    }
     this.#siblings = new Siblings(this.#deps);
     this.#current = this.#prepare();
     this.#ownSource = new OwnSource(() => ({
       deps: this.#deps,
       member: this.member,
       awaitsRestore: this.#archived?.awaitsRestore,
+      archivedRival: this.#formerCluster?.rival,
       successorCheck: this.#successorCheck,
     }));
     answerSurveys(this.#deps, this.#ownSource, () => this.#endpoint, this.#siblings);
@@ -244,6 +249,8 @@ export class MemberRunner {
     const { finding } = situation;
     if (archived && action.kind !== "readArchive" && action.kind !== "restore") archived.finding = "unknown";
     if (action.kind !== "fetch") await this.#healing?.disconnect();
+    const objection = await this.#formerCluster?.objectionTo(action, situation, this.#inspection?.data);
+    if (objection !== undefined) return await this.#wait("waiting", objection);
     switch (action.kind) {
       case "open":
         // A crash may have come just before the last step of an adoption.

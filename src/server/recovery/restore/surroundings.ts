@@ -63,7 +63,7 @@ export async function surroundingsOf(
     ...peers.map(({ timeline }) => timeline?.id),
     ...(earlier?.sources ?? []),
   ].filter((id) => id !== undefined);
-  return { own, peers, sibling, ancestry: { sources, peers: former, siblingId: sibling?.timeline.id } };
+  return { own, peers, sibling, ancestry: { sources, peers: known, siblingId: sibling?.timeline.id } };
 }
 
 export function siblingNote({ name }: Answered): string {

@@ -62,8 +62,10 @@ function refuseDataOfOtherCluster({ config, join }: Situation, data: Intact): Ac
   const couldServe = data.isOnlyVoter || hasMoved;
   if (!couldServe) return undefined;
   const initialMembers = presencesIn(join?.answers).filter((other) => isAt(other, config.join?.founders ?? []));
-  const other = initialMembers.find(({ view }) => {
+  const other = initialMembers.find(({ view, urls }) => {
     if (view?.leaderId === undefined || isSameCluster(view, clusterOf(data))) return false;
+    // The cluster that a recovery has replaced stops when it meets this member (whether-a-rival-serves.ts).
+    if (isAt({ urls }, data.replacedUrls ?? [])) return false;
     // The old site may still run after a failover. It stops when it meets this member.
     if (
       data.promotion !== undefined &&

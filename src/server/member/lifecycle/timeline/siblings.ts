@@ -84,10 +84,14 @@ export class Siblings {
     if (own !== undefined) this.#wasSeen ??= !isNew(data);
   }
 
-  /** The member is ready only after its first round, so that a restart does not let it serve beside a sibling that continues. */
+  /**
+   * The member is ready only after its first round, so that a restart does not let it serve beside a sibling that continues.
+   * It tells that it leads only `after` its check for rivals, so that it and the former cluster do not both stop.
+   */
   watch(
     replicator: Replicator,
     cluster: ClusterKeeper,
+    after: Promise<void>,
     onLost: (action: GiveWay | Retire) => void,
   ): SiblingWatch | undefined {
     if (this.#wasSeen === undefined) return undefined;
@@ -125,7 +129,7 @@ export class Siblings {
         quietLog.warn({ name: follower.name, error: error.message }, "could not add a recovered member yet");
       });
     };
-    const ready = cluster.ready.then(async () => {
+    const ready = after.then(async () => {
       this.#describe = describe;
       await meet();
       scope.every(config.electionMs / 2, meet);

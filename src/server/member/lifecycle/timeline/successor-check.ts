@@ -14,8 +14,8 @@ import type { Intact } from "../inspect.ts";
 import { urlsAtAllSites } from "../survey.ts";
 
 /** An archive that is away delays a start by at most this time. */
-const ANSWER_MS = 5_000;
-const LOOK_EVERY_MS = 5_000;
+export const ANSWER_MS = 5_000;
+export const LOOK_EVERY_MS = 5_000;
 
 /** Looks in the archive whether the cluster has continued without the data on this disk: after a restore, or with later entries. */
 export class SuccessorCheck {
@@ -32,6 +32,11 @@ export class SuccessorCheck {
     this.#deps = deps;
     this.#archive = untilAborted(archive, deps.stopSignal);
     this.#log = new QuietLog(deps.env, deps.log);
+  }
+
+  /** Whether the member may start without an answer of the archive. */
+  get isPostponed(): boolean {
+    return this.#uncheckedSince !== undefined;
   }
 
   /** Returns the end of the archive if a log is known to end before it. The answer also holds after a restart within the process. */

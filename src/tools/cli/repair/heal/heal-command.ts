@@ -48,7 +48,7 @@ import { Admission, type AdmissionDeps } from "./admission.ts";
 import { ChosenSources } from "./chosen-sources.ts";
 import { withLeader } from "./leader-check.ts";
 import { askAboutStore, DISCARD_FLAG, type HealOperator, votersIn } from "./operator.ts";
-import { lossesOf, planText } from "./replacement-plan.ts";
+import { lossesOf, planText, refuseLowerRevision } from "./replacement-plan.ts";
 
 const CAUSE = "quorate heal was called";
 /** In election timeouts. The repair of a log may wait for ten. */
@@ -238,7 +238,10 @@ export class HealCommand {
       const isSuperseded = !!own?.history && (await hasMark(disk, config, supersededMark(own.history.id)));
       const plan = { own, isSuperseded, source: { ...source, url: donor }, report, failures, aside };
       for (const line of planText(config, plan)) operator.say(line);
-      if (!operator.discardsOwnData) await operator.ask(lossesOf(config, plan));
+      if (!operator.discardsOwnData) {
+        refuseLowerRevision(config, plan);
+        await operator.ask(lossesOf(config, plan));
+      }
 
       const admission = new Admission(this.#deps, source, finding, finding.ids);
       const formerRole = own?.members.find(({ id }) => id === own.memberId)?.role ?? "voter";

@@ -2,6 +2,7 @@
 import { hexId } from "../../../../api/ids.ts";
 import type { Loss } from "../../../../platform/loss.ts";
 import type { Config } from "../../../../server/config/config.ts";
+import { ConfigError } from "../../../../server/config/flag-values.ts";
 import type { Inspected } from "../../../../server/datadir/inspection.ts";
 import { timelineText } from "../../../../server/datadir/timeline/timeline-text.ts";
 import type { MemberList } from "../../../../server/member/lifecycle/survey.ts";
@@ -51,6 +52,19 @@ function dataText({ clusterId, history, state, log, damage }: Inspected): string
       : "",
     damage.length > 0 ? ` (${damage.join("; ")})` : "",
   ].join("");
+}
+
+/** Clients have written to this member since its recovery, and their fencing tokens would fall. Throws ConfigError. */
+export function refuseLowerRevision({ name }: Config, { own, isSuperseded, source, report }: Replacement): void {
+  const { recovery, id } = own?.history ?? {};
+  const revision = own?.state?.revision ?? 0;
+  if (recovery === undefined || isSuperseded || id === report.history?.id) return;
+  if (revision <= Math.max(recovery.revision, report.revision)) return;
+  throw new ConfigError(
+    `${name} was recovered, and has taken writes up to revision ${revision}, but the cluster at ${source.url} has only ` +
+      `${report.revision}. Stop all members, and run \`quorate restore\` for the member whose data you want, which raises the ` +
+      `revision above both. To let the revision fall instead, add ${DISCARD_FLAG}; nothing was changed`,
+  );
 }
 
 /** A member that was only removed has nothing that its cluster lacks. Data without a timeline id cannot show that. */
