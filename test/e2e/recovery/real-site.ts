@@ -121,7 +121,7 @@ class RealSite implements Site {
       step: step && this.#withNames(step),
       stepIfLost: stepIfLost && this.#withNames(stepIfLost),
       // Other commands, such as a backup, are no part of a recovery.
-      command: kind === "learner-ready" ? command : undefined,
+      command: kind === "member-moved" && command ? { text: command, run: () => this.#run(command) } : undefined,
       unlinked: LINK_PROBLEMS.includes(kind) ? members : [],
     }));
   }
@@ -131,7 +131,7 @@ class RealSite implements Site {
     return { stop: stop.map(nameOf), run: run && { ...run, machine: nameOf(run.machine) }, start: start.map(nameOf) };
   }
 
-  async runAdvised(command: string): Promise<void> {
+  async #run(command: string): Promise<void> {
     const password = "ETCDCTL_USER" in this.environment ? ` --password=${PASSWORD}` : "";
     const { stdout, stderr } = await this.execute("sh", ["-c", command + password], {});
     this.note(stdout + stderr);
@@ -262,6 +262,8 @@ class RealMachine implements Machine {
         if (hasSucceeded || printed === undefined || tried.has(printed) || stops !== this.#stops) return hasSucceeded;
         tried.add(printed);
         onLosses(output.match(/(?<=^Loss: ).*/gm) ?? []);
+        // A directory in use is refused before the plan, in words of its own.
+        if (/^To replace that data/m.test(output)) onLosses([`the data in ${this.#dataDir} is replaced`]);
         // No path has a space or a quote.
         words = printed.replaceAll("'", "").split(" ");
       }

@@ -1,4 +1,5 @@
 /** One client for each machine. It writes whenever its member serves, and then reads what that member has. */
+import { LEAST_RAISE } from "../../../src/server/datadir/timeline/raised-revision.ts";
 import { ARCHIVE, type Ledger, type Write } from "./ledger.ts";
 import { Failure, type Machine, type Site } from "./machines.ts";
 import { judgeVisit, lacks, NOTICE_MS, type Visit } from "./verdict.ts";
@@ -54,9 +55,11 @@ export class Clients {
     if (revision === undefined) return false;
     const write: Write = { key, number, revision, at: site.now() };
     ledger.has(name, [write]);
+    if (revision < LEAST_RAISE) ledger.unrelated.add(write);
     const reading = await machine.read();
     const all = [...ledger.original, ...this.visits.map((each) => each.write)];
     const seen = reading && new Set(all.filter((each) => !lacks(reading, each)));
+    if (ledger.original.some((each) => seen?.has(each))) ledger.unrelated.delete(write);
     if (machine.isBusy) ledger.has(name, [...(seen ?? [])]);
     const visit = { machine: name, linkedSince, began, known, write, seen };
     const violation = judgeVisit(visit, this.visits);
@@ -66,8 +69,8 @@ export class Clients {
     throw new Failure(violation.checker, violation.message);
   }
 
-  /** The revisions that the member can learn: from its disk, from the archive, and from the peers that it has had time to reach. */
-  #knownTo(machine: Machine): Map<string, number> {
+  /** The writes whose revisions the member can learn: from its disk, from the archive, and from the peers that it has had time to reach. */
+  #knownTo(machine: Machine): Map<string, Write[]> {
     const now = this.#site.now();
     const isReached = ({ linkedSince }: Machine): boolean =>
       machine.linkedSince !== undefined && linkedSince !== undefined && linkedSince + NOTICE_MS <= now;

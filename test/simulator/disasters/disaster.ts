@@ -122,6 +122,8 @@ function canBeJudged(disaster: Faults): boolean {
     hasLaterWrites(member, disaster) || (member.condition === "stale" && protection !== "late");
   return (
     hasQuorum &&
+    // Without --join, the member list changes only with a quorum, and the doctor has no step for programs until then.
+    (disaster.joins || members.every(({ condition }) => condition !== "moved")) &&
     (archives || members.some(isSource)) &&
     // The flag --force-new-cluster gives up the later writes, unless a member returns with them.
     (members.every(({ condition }) => condition !== "forced") ||

@@ -6,13 +6,20 @@ import { passing, simulator } from "../bundled.ts";
 import { bundle } from "../mutants/bundle.ts";
 import type { Mistake } from "../mutants/mutant.ts";
 import { type Disaster, drawDisaster } from "./disaster.ts";
-import { disasterOf, FORGOTTEN_FLAG } from "./scenarios.ts";
+import {
+  disasterOf,
+  FILE_ON_NEW_DISK,
+  FORGOTTEN_FLAG,
+  RESTORE_BESIDE_OLD_MAJORITY,
+  RESTORE_ON_EACH_MACHINE,
+  ROLLBACK_BEHIND_ARCHIVE,
+} from "./scenarios.ts";
 
 const ETCD = { joins: false };
 const STALE_SURVIVOR = disasterOf({ m1: "damaged log", m2: "damaged log", m3: "stale" }, { protection: "early" });
 
 test("drawn disasters pass, and a second run is the same", { timeout: 200_000 }, async () => {
-  for (const seed of [4, 5, 11, 13, 15, 27, 33, 38]) passing(await simulator.runDisaster(`${seed}`));
+  for (let seed = 1; seed <= 12; seed++) passing(await simulator.runDisaster(`${seed}`));
   const run = async () => (await simulator.runDisaster("9", {}, drawDisaster("9"))).traceHash;
   expect(await run()).toBe(await run());
 });
@@ -38,7 +45,10 @@ test.each<[string, Disaster]>([
     "an empty member meets two stray clusters",
     disasterOf({ m1: "stopped", m2: "empty", m3: "stale", m4: "foreign", m5: "forced" }, { ...ETCD, archives: true }),
   ],
-  ["it has left --force-new-cluster in the settings", FORGOTTEN_FLAG],
+  [
+    "a foreign member is the only one that runs",
+    disasterOf({ m1: "foreign", m2: "stopped", m3: "lost" }, { ...ETCD, thinkMs: 30_000 }),
+  ],
   ["the only member is damaged", disasterOf({ m1: "damaged log" }, ETCD)],
   ["a failover has more replicas than voters", disasterOf({ m1: "foreign", r1: "sound", r2: "sound" })],
   [
@@ -46,7 +56,7 @@ test.each<[string, Disaster]>([
     disasterOf({ m1: "copied", m2: "stale", m3: "copied" }, { protection: "early" }),
   ],
   [
-    "empty members bootstrap beside their archive",
+    "empty members start beside their archive",
     disasterOf({ m1: "empty", m2: "empty", m3: "empty" }, { ...ETCD, archives: true }),
   ],
 ])("the operator recovers when %s", async (name, disaster) => {
@@ -54,18 +64,45 @@ test.each<[string, Disaster]>([
   expect(steps).toBeGreaterThan(0);
 });
 
-test.each<Mistake & { checker: string }>([
+test.each<[string, Disaster]>([
+  ["restores a snapshot file on a new disk", FILE_ON_NEW_DISK],
+  ["leaves --force-new-cluster in the settings", FORGOTTEN_FLAG],
+  ["restores the archive on each machine", RESTORE_ON_EACH_MACHINE],
+  ["rolls all disks back behind the archive", ROLLBACK_BEHIND_ARCHIVE],
+  ["starts the old majority beside a restored member", RESTORE_BESIDE_OLD_MAJORITY],
+])("the verdict holds if the operator %s", async (name, disaster) => {
+  passing(await simulator.runDisaster(name, {}, disaster));
+});
+
+test.each<Mistake & { disaster: Disaster; checker: string }>([
   {
     name: "the plan overlooks members that are out of service",
     file: "src/server/recovery/plan.ts",
     from: "const holders = sources.filter(isHolder);",
     to: 'const holders = sources.filter(isHolder).filter(({ kind }) => kind !== "offline");',
+    disaster: STALE_SURVIVOR,
     checker: "durability",
+  },
+  {
+    name: "members serve beside a rival",
+    file: "src/server/member/lifecycle/timeline/rival-check.ts",
+    from: "if (reason !== undefined) await",
+    to: "if (false) await",
+    disaster: disasterOf({ m1: "foreign", m2: "sound", m3: "sound" }, { ...ETCD, thinkMs: 20_000 }),
+    checker: "revisions",
+  },
+  {
+    name: "empty members bootstrap beside their archive",
+    file: "src/server/member/lifecycle/timeline/former-cluster.ts",
+    from: "extent.revision > revision",
+    to: "false",
+    disaster: disasterOf({ m1: "empty", m2: "empty", m3: "empty" }, { ...ETCD, archives: true, thinkMs: 8_000 }),
+    checker: "revisions",
   },
 ])("the verdict fails if $name", { timeout: 100_000 }, async (mistake) => {
   const planted: typeof simulator = await withFolder(async (folder) => {
     await bundle("test/simulator/exports.ts", mistake, join(folder, "planted.cjs"));
     return createRequire(import.meta.url)(join(folder, "planted.cjs"));
   });
-  expect((await planted.runDisaster("1", {}, STALE_SURVIVOR)).failure?.checker).toBe(mistake.checker);
+  expect((await planted.runDisaster("1", {}, mistake.disaster)).failure?.checker).toBe(mistake.checker);
 });

@@ -18,6 +18,8 @@ export class Ledger {
   readonly original: Write[] = [];
   /** By the name of a machine, or ARCHIVE. A source may have more. */
   readonly sources = new Map<string, Set<Write>>();
+  /** The writes to a cluster that has begun empty, and was not recovered. Its revisions are unrelated to the original ones. */
+  readonly unrelated = new Set<Write>();
   /** A recovery raises the revision by the clock. So these members exceed all original revisions, even if no source has them. */
   readonly #recovered = new Set<string>();
   #number = 0;
@@ -40,20 +42,12 @@ export class Ledger {
     for (const source of [machine, FORCED_MEMBER]) this.#recovered.delete(source);
   }
 
-  /** The highest revision that each source certainly knows. */
-  get known(): Map<string, number> {
-    const names = new Set([...this.sources.keys(), ...this.#recovered]);
-    return new Map(
-      [...names].map((name) => [name, Math.max(0, ...this.#knownTo(name).map(({ revision }) => revision))]),
-    );
-  }
-
-  /** Whether any source knows that the revision of this write was used. */
-  isKnown(write: Write): boolean {
-    return [...this.known.keys()].some((name) => this.#knownTo(name).includes(write));
-  }
-
-  #knownTo(source: string): Write[] {
-    return [...(this.sources.get(source) ?? []), ...(this.#recovered.has(source) ? this.original : [])];
+  /** For each source, the writes of which it certainly knows that their revisions were used. */
+  get known(): Map<string, Write[]> {
+    const knownTo = (source: string): Write[] =>
+      [...(this.sources.get(source) ?? []), ...(this.#recovered.has(source) ? this.original : [])].filter(
+        (write) => !this.unrelated.has(write),
+      );
+    return new Map([...this.sources.keys(), ...this.#recovered].map((source) => [source, knownTo(source)]));
   }
 }

@@ -29,7 +29,8 @@ export interface Advice {
   readonly title: string;
   readonly step?: Step | undefined;
   readonly stepIfLost?: Step | undefined;
-  readonly command?: string | undefined;
+  /** It tells the cluster a new peer URL. */
+  readonly command?: { readonly text: string; run(): Promise<void> } | undefined;
   /** The members that the doctor names in a problem of links or certificates. */
   readonly unlinked?: readonly string[] | undefined;
 }
@@ -86,8 +87,6 @@ export interface Site {
   note(text: string): void;
   /** The worst problem comes first. */
   askDoctor(): Promise<readonly Advice[]>;
-  /** Runs the `command` of a problem. */
-  runAdvised(command: string): Promise<void>;
 }
 
 /** The cluster or the operator has not done what the judge requires. */

@@ -5,7 +5,7 @@ import type { Shell } from "./shell.ts";
 
 /** The doctor may ask the operator to wait for this long after a step. */
 const PATIENCE_MS = 120_000;
-/** A machine may have to be started, get a command that shows its data, get a new certificate, be healed, and be promoted. */
+/** A machine may have to be started, get a command that shows its data, get a new certificate, be healed, and be started again. */
 const STEPS_FOR_A_MACHINE = 5;
 
 export class Operator {
@@ -53,14 +53,6 @@ export class Operator {
     this.#healed.clear();
     for (const machine of healed) this.#shell.start(machine);
     for (const machine of exited) {
-      if (
-        /\b[Rr]emove\b.*force-new-cluster|force-new-cluster.*\b[Rr]emove\b/.test(machine.lastWords) &&
-        this.#shell.forced.delete(machine)
-      ) {
-        this.#record(`${machine.name} has exited: remove its flag`);
-        this.#shell.start(machine);
-        continue;
-      }
       this.#record(`${machine.name} has exited: run heal there`);
       this.#heal(machine);
     }
@@ -68,12 +60,11 @@ export class Operator {
   }
 
   async #follow(problems: readonly Advice[]): Promise<void> {
-    const { step, stepIfLost } = problems.find((problem) => problem.step !== undefined) ?? {};
+    const { step, stepIfLost, command } = problems.find((problem) => problem.step ?? problem.command) ?? {};
     if (step !== undefined) return await this.#take(this.#choose(step, stepIfLost));
-    const command = problems.find((problem) => problem.command !== undefined)?.command;
     if (command !== undefined) {
-      this.#record(command);
-      return await this.#site.runAdvised(command);
+      this.#record(command.text);
+      return await command.run();
     }
     const unlinked = problems.flatMap((problem) => problem.unlinked ?? []);
     for (const name of new Set(unlinked))

@@ -57,3 +57,10 @@ export const ROLLBACK_BEHIND_ARCHIVE = disasterOf(STOPPED, {
   protection: "none",
   mistakes: [{ kind: "rollback", startOrder: ALL }],
 });
+
+export const RESTORE_BESIDE_OLD_MAJORITY = disasterOf(STOPPED, {
+  joins: false,
+  protection: "none",
+  thinkMs: 8_000,
+  mistakes: [{ kind: "command", command: "restore", machines: ["m1"], startOrder: ALL }],
+});

@@ -1,6 +1,6 @@
 /**
  * The machines of the judge in the simulator. A bad certificate is modelled by its effect: no call between that machine and another one
- * succeeds. The doctor is replaced by the function that chooses its step, and by its rules for learners and links.
+ * succeeds. The doctor is replaced by the function that chooses its step, and it names each member with a bad certificate or an unlisted address.
  */
 import { decode } from "../../../proto/codec.ts";
 import { DeleteRangeRequest, PutRequest, type PutResponse } from "../../../proto/generated/etcdserverpb.ts";
@@ -8,8 +8,6 @@ import { KeyValue } from "../../../proto/generated/mvccpb.ts";
 import { must } from "../../../raft/assert.ts";
 import { PATIENT } from "../../../src/api/call-limits.ts";
 import { ApiError } from "../../../src/api/errors.ts";
-import { hexId } from "../../../src/api/ids.ts";
-import { createProgress } from "../../../src/platform/logging/progress.ts";
 import type { AskOnce } from "../../../src/platform/loss.ts";
 import { type Config, parseConfig } from "../../../src/server/config/config.ts";
 import { ConfigError } from "../../../src/server/config/flag-values.ts";
@@ -19,7 +17,6 @@ import { Channel } from "../../../src/server/member/lifecycle/joining/channel.ts
 import type { Server } from "../../../src/server/member/server.ts";
 import { nextStep } from "../../../src/server/recovery/next-step.ts";
 import { RestoreError } from "../../../src/server/recovery/restore/new-member.ts";
-import { restoreMember } from "../../../src/server/recovery/restore/restore-member.ts";
 import { recover } from "../../../src/tools/cli/repair/force/force-command.ts";
 import { HealCommand } from "../../../src/tools/cli/repair/heal/heal-command.ts";
 import type { HealOperator } from "../../../src/tools/cli/repair/heal/operator.ts";
@@ -38,13 +35,13 @@ import {
   type Advice,
   type Certificate,
   type Command,
-  Failure,
   type Flags,
   type Machine,
   type Site,
   settingsOf,
   wordsOf,
 } from "./machines.ts";
+import { restore } from "./simulated-restore.ts";
 
 const DATA_DIR = "/data";
 const AS_ROOT = { ...PATIENT, certificateName: "root" };
@@ -96,36 +93,23 @@ export class SimulatedSite implements Site {
   }
 
   async askDoctor(): Promise<Advice[]> {
-    const sources = this.machines.flatMap(({ process }) => process?.describe() ?? []);
-    const silent = this.machines.map(({ name }) => name).filter((name) => !sources.some((each) => each.name === name));
     const unlinked = this.machines
       .filter(({ hasBadCertificate, isBusy }) => hasBadCertificate && isBusy)
       .map(({ name }) => name);
-    const planned = nextStep(sources, silent);
-    // The doctor names no command while the TLS handshakes of a waiting process fail.
-    const hasTlsFailure = unlinked.length > 0 && sources.some(({ kind }) => kind !== "running" && kind !== "withdrawn");
-    const next = hasTlsFailure && planned?.step.run ? undefined : planned;
-    const learners = this.machines.flatMap(({ process }) => {
-      const server = process?.server;
-      return server?.state.cluster.member(server.memberId)?.role === "learner" ? hexId(server.memberId) : [];
-    });
+    const sources = this.machines
+      .flatMap(({ process }) => process?.describe() ?? [])
+      // Only a process that waits for its peers reports a failed handshake.
+      .map((each) => ({
+        ...each,
+        hasTlsFailure: unlinked.length > 0 && !["running", "withdrawn"].includes(each.kind),
+      }));
+    const silent = this.machines.filter(({ isBusy }) => !isBusy).map(({ name }) => name);
+    const next = nextStep(sources, silent);
     return [
+      ...this.machines.flatMap((machine) => machine.newAddress() ?? []),
       { title: next?.text ?? JSON.stringify(sources), step: next?.step, stepIfLost: next?.ifLost?.step },
-      ...learners.map((id) => ({ title: `a learner has caught up`, command: `member promote ${id}` })),
       ...(unlinked.length > 0 ? [{ title: `${unlinked} cannot reach the other members`, unlinked }] : []),
     ];
-  }
-
-  async runAdvised(command: string): Promise<void> {
-    const id = BigInt(`0x${command.split(" ").at(-1)}`);
-    const { process } = must(
-      this.machines.find(({ process }) => process?.server?.memberId === id),
-      command,
-    );
-    const leader = this.machines.find(
-      (machine) => machine.process?.server?.memberId === process?.server?.status().leader,
-    );
-    await leader?.call((server) => server.membership.promote(id, AS_ROOT));
   }
 
   /** The client API, as `quorate heal` calls it with the operator's credentials. */
@@ -193,13 +177,12 @@ class SimulatedMachine implements Machine {
     const say = (line: string): void => site.note(`${command} on ${this.name} says: ${line}`);
     const config = this.#configOf(changes);
     if (config === undefined) return false;
-    if (given.source) throw new Failure("unsupported", "only real processes restore a named source");
     if (command === "force-new-cluster") return await this.#forceNewCluster(config, given, say, ask);
     let hasSucceeded = false;
     this.#launch(config, async (_, host) => {
       const operator = { discardsOwnData: false, say, ask, addLearner: site.addLearner };
       if (command === "heal") await new HealCommand(config, host, operator).run();
-      else await restore(config, host, say, ask);
+      else await restore(config, host, { source: given.source, snapshot: site.snapshot, say, askOnce: ask });
       hasSucceeded = true;
     });
     const { process } = this;
@@ -292,11 +275,22 @@ class SimulatedMachine implements Machine {
     const { network } = this.#site.stage;
     const { number: own } = this.#pod;
     this.hasBadCertificate = certificate !== "right";
+    // The network counts the cuts of a link, so it stays cut while either certificate is bad.
+    const change = this.hasBadCertificate ? "cut" : "mend";
     for (const other of this.#site.machines.filter((machine) => machine !== this)) {
-      const change = this.hasBadCertificate || other.hasBadCertificate ? "cut" : "mend";
       network[change](own, other.#pod.number);
       network[change](other.#pod.number, own);
     }
+  }
+
+  /** A member without --join does not tell its cluster a new peer URL by itself. */
+  newAddress(): Advice | undefined {
+    const { server, config } = this.process ?? {};
+    if (server === undefined || config?.join !== undefined) return undefined;
+    const { url } = this.#pod;
+    if (server.state.cluster.member(server.memberId)?.peerURLs.includes(url) !== false) return undefined;
+    const run = async () => void (await this.call(() => server.membership.update(server.memberId, [url], AS_ROOT)));
+    return { title: `${this.name} runs at a new peer address`, command: { text: `member update ${this.name}`, run } };
   }
 
   moveToNewAddress(): void {
@@ -367,9 +361,4 @@ class SimulatedMachine implements Machine {
     const server = this.process?.server;
     return server !== undefined && server.status().leader === server.memberId && server.measure().archive?.lagMs === 0;
   }
-}
-
-async function restore(config: Config, host: Host, say: Say, askOnce: AskOnce): Promise<void> {
-  const progress = createProgress((text) => say(text.trimEnd()), host.env.now);
-  await restoreMember(config, { ...host, sourceDisk: host.disk, progress, askOnce, signal: PATIENT.signal });
 }

@@ -204,5 +204,6 @@ class Strike {
     const write = await this.#write(machine, `only-at-${name}`);
     await machine.stop();
     this.#ledger.has(name, [write]);
+    if (condition === "foreign") this.#ledger.unrelated.add(write);
   }
 }

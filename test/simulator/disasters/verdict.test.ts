@@ -108,6 +108,7 @@ test("two clusters may not take writes in turn, once their members have had time
 });
 
 test("a write gets a revision above all that its member could learn", () => {
-  expect(checkerOf("m1:a", { known: new Map([[ARCHIVE, 9]]) })).toBeUndefined();
-  expect(checkerOf("m1:a", { known: new Map([[ARCHIVE, 10]]) })).toBe("revisions");
+  const knowing = (revision: number) => ({ known: new Map([[ARCHIVE, [{ ...early, revision }]]]) });
+  expect(checkerOf("m1:a", knowing(9))).toBeUndefined();
+  expect(checkerOf("m1:a", knowing(10))).toBe("revisions");
 });

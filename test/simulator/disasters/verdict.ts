@@ -14,8 +14,8 @@ export interface Visit {
   readonly machine: string;
   readonly linkedSince: number | undefined;
   readonly began: number;
-  /** The highest revisions of the sources that the member could ask, when the write began. */
-  readonly known: ReadonlyMap<string, number>;
+  /** What the sources knew that the member could ask, when the write began. */
+  readonly known: ReadonlyMap<string, readonly Write[]>;
   readonly write: Write;
   /** The writes of other visits that the member has. Undefined if the read has failed. */
   readonly seen: ReadonlySet<Write> | undefined;
@@ -23,26 +23,42 @@ export interface Visit {
 
 export function judgeVisit(visit: Visit, earlier: readonly Visit[]): Pick<Failure, "checker" | "message"> | undefined {
   const { machine, write } = visit;
-  const rival = earlier.find((other) => isOfSecondCluster(other, visit, earlier));
+  const latest = new Map(
+    earlier.filter((other) => other.write.at <= visit.began).map((other) => [other.machine, other]),
+  );
+  const rival = [...latest.values()].find((other) => isOfSecondCluster(other, visit, earlier));
   if (rival !== undefined)
     return {
       checker: "split brain",
       message: `${machine} and ${rival.machine} reach each other, and take writes as two clusters`,
     };
-  const [source, revision] = [...visit.known].find(([, known]) => known >= write.revision) ?? [];
-  if (source === undefined) return undefined;
+  const [source, higher] = fallOf(visit, earlier) ?? [];
+  if (higher === undefined) return undefined;
   return {
     checker: "revisions",
-    message: `${machine} has given a write revision ${write.revision}, although ${source} knew ${revision}`,
+    message: `${machine} has given a write revision ${write.revision}, although ${source} knew ${higher.revision}`,
   };
+}
+
+/** The revision falls with the first write of a cluster after a higher one elsewhere. From there on it rises again. */
+function fallOf({ known, write, seen }: Visit, earlier: readonly Visit[]): [string, Write] | undefined {
+  // Without the read, the former writes at the same cluster are unknown.
+  const before = earlier.filter((other) => seen?.has(other.write) ?? other.write.revision < write.revision);
+  const lastAt = Math.max(-Infinity, ...before.map((other) => other.write.at));
+  for (const [source, writes] of known) {
+    const higher = writes.findLast(({ revision, at }) => revision >= write.revision && at > lastAt);
+    if (higher !== undefined) return [source, higher];
+  }
+  return undefined;
 }
 
 /** A recovery changes the cluster that serves. Only three writes in turn show that two clusters serve at the same time. */
 function isOfSecondCluster(between: Visit, last: Visit, earlier: readonly Visit[]): boolean {
   const misses = ({ seen, began }: Visit, { write }: Visit): boolean => seen?.has(write) === false && write.at <= began;
   if (!misses(last, between)) return false;
-  const noticedAt = Math.max(last.linkedSince ?? Infinity, between.linkedSince ?? Infinity) + NOTICE_MS;
-  return earlier.some((first) => first.began >= noticedAt && last.seen?.has(first.write) && misses(between, first));
+  const hasNoticed = (first: Visit): boolean =>
+    [first, between, last].every(({ linkedSince = Infinity }) => linkedSince + NOTICE_MS <= first.began);
+  return earlier.some((first) => hasNoticed(first) && last.seen?.has(first.write) && misses(between, first));
 }
 
 /** Whether all machines serve in one cluster. The voters must be voters again, unless a replica has taken their place. */
@@ -87,8 +103,9 @@ export function judgeState(disaster: Disaster, story: Story, [reading, ...others
   for (const write of new Set([...ledger.sources.values()].flatMap((writes) => [...writes])))
     if (lacks(reading, write)) judgeLoss(disaster, story, write);
 
-  const highest = Math.max(0, ...ledger.known.values());
-  const isRaiseDue = lost.some((write) => ledger.isKnown(write));
+  const known = [...ledger.known.values()].flat();
+  const highest = Math.max(0, ...known.map((write) => write.revision));
+  const isRaiseDue = lost.some((write) => known.includes(write));
   if (revision < highest || (isRaiseDue && revision < LEAST_RAISE)) {
     const message = `the cluster has revision ${revision} and lacks ${lost.length} writes, although a source knew ${highest}`;
     throw new Failure("revisions", message);
