@@ -77,7 +77,7 @@ function plannedStep(processes: readonly Source[], silentMachines: readonly stri
   const isAnswering = (name: string): boolean => sources.some((source) => source.name === name);
   const listed = plan.silent.map(labelOfListed).filter((name) => !isAnswering(name));
   // A recovery leaves members out of the list. Any other cluster that had them has removed the members that it does not list.
-  const mayBeUnlisted = plan.kind !== "serving" || isRecovered(plan.cluster) || plan.cluster.isLone;
+  const mayBeUnlisted = plan.kind !== "serving" || isRecovered(plan.cluster) || plan.cluster.missesMembers;
   const isNamed = plan.silent.every(({ name }) => name !== "");
   const silent = isNamed && (listed.length >= silentMachines.length || !mayBeUnlisted) ? listed : silentMachines;
   const recovery =

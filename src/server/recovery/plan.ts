@@ -173,8 +173,8 @@ export function isStrayBeside(source: Source, other: Source): boolean {
   if (!isUnraised || other.extent === undefined) return false;
   // The unapplied entries of a running member are not known to be committed.
   const isLower = other.extent.revision + (other.kind === "running" ? 0 : other.extent.unapplied) <= extent.revision;
-  // The revisions of a foreign cluster of one cannot be compared with those of the cluster in its settings.
-  const isForeign = source.isLone === true && isMember(other) && source.clusterId !== other.clusterId;
+  // The revisions of a foreign cluster cannot be compared with those of the cluster in its settings.
+  const isForeign = source.missesMembers === true && isMember(other) && source.clusterId !== other.clusterId;
   if (isLower && !isForeign) return false;
   if (!isMember(other)) return other.hasOwnPeerUrls === true && other.timeline?.parent !== timeline.id;
   const { since, parent } = other.timeline ?? {};

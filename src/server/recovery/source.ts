@@ -69,8 +69,8 @@ export interface Source {
   readonly joins?: boolean | undefined;
   /** Promoted replicas have continued without this member. */
   readonly isSuperseded?: boolean | undefined;
-  /** Its cluster has never had another member, although its settings name some. */
-  readonly isLone?: boolean | undefined;
+  /** Its settings name more members than its cluster has ever had. */
+  readonly missesMembers?: boolean | undefined;
   /** The files were deleted, so the data ends with the process. */
   readonly hasLostFiles?: boolean | undefined;
   /** Of an empty member: its archive has data, and only an operator restores that. */
@@ -113,7 +113,7 @@ export const isSource = shape<Source>({
   hasAuth: optional(flag),
   joins: optional(flag),
   isSuperseded: optional(flag),
-  isLone: optional(flag),
+  missesMembers: optional(flag),
   hasLostFiles: optional(flag),
   awaitsRestore: optional(flag),
   hasTlsFailure: optional(flag),

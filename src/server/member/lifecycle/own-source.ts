@@ -14,10 +14,9 @@ import type { Config } from "../../config/config.ts";
 import type { ArchivedEnd } from "../../datadir/start/member-data.ts";
 import type { Timeline } from "../../datadir/timeline/timeline-file.ts";
 import { CORRUPT_LACK, type Source } from "../../recovery/source.ts";
-import { listedMembers, sourceOnDisk, sourceTimeline } from "../../recovery/survey.ts";
+import { configuredMembers, listedMembers, sourceOnDisk, sourceTimeline } from "../../recovery/survey.ts";
 import type { Replicator } from "../../replication/replicator.ts";
 import { isNamedCorrupt } from "./inspect.ts";
-import { urlsAtAllSites } from "./survey.ts";
 
 const WAITING_STATES: readonly StateName[] = ["waiting", "healing", "joining", "removed"];
 
@@ -41,8 +40,8 @@ export function sourceOfRunning(replicator: Replicator, timeline: Timeline | und
     hasAlarm: machine.alarms.list(AlarmType.NONE).some(({ memberID }) => memberID === memberId),
     hasAuth: machine.auth.isEnabled,
     isSuperseded: withdrawn.reason?.message === SUPERSEDED.message,
-    isLone:
-      machine.cluster.members().length + machine.cluster.removed().length === 1 && urlsAtAllSites(config).length > 0,
+    missesMembers:
+      configuredMembers(config).length > machine.cluster.members().length + machine.cluster.removed().length,
     hasLostFiles: withdrawn.reason?.message === DATA_LOST.message,
   };
 }
