@@ -60,12 +60,14 @@ export function planRecovery(sources: readonly Source[], preferred: readonly str
     );
   const strays = holders.filter((holder) => !isBehind(holder) && holders.some((other) => isStrayBeside(holder, other)));
   const isStray = ({ timeline }: Source): boolean => strays.some((stray) => stray.timeline?.id === timeline?.id);
-  const cluster = largest(withoutReplaced(processes.filter((source) => source.hasLeader && !isStray(source))));
+  const led = processes.filter((source) => source.hasLeader && !isStray(source));
+  const isInUse = (source: Source): boolean => !led.some((other) => isUnusedFileBeside(source, other));
+  const cluster = largest(withoutReplaced(led.filter(isInUse)));
   if (cluster !== undefined) {
     const leftOut = processes.filter((source) => isLeftOut(source, cluster));
     const [ahead] = leftOut
       .filter(isHolder)
-      .filter((holder) => isAheadOf(holder, cluster))
+      .filter((holder) => isInUse(holder) && isAheadOf(holder, cluster))
       .sort(byRevision);
     return { kind: "serving", cluster, leftOut, ahead, silent: silentIn(cluster.members, processes) };
   }
@@ -150,6 +152,14 @@ function isAheadOf(holder: Holder, cluster: Source): boolean {
   const isRelated = isSameTimeline(holder, cluster) || (isRecovered(holder) && (isRecovered(cluster) || hasWrites));
   const isUsable = holder.extent.lacks.length === 0 && !holder.hasLostFiles && !holder.isSuperseded;
   return isRelated && isUsable && byRevision(holder, cluster) < 0 && !hasReplaced(cluster, holder);
+}
+
+/** Whether `source` was restored alone from a snapshot file, and has taken no write, while the cluster of `other` still lists it. */
+function isUnusedFileBeside(source: Source, other: Source): boolean {
+  const { name, timeline, extent, members } = source;
+  if (timeline?.origin !== "restored" || timeline.parent !== undefined || members?.length !== 1) return false;
+  if (extent === undefined || extent.revision !== timeline.firstRevision || isSameTimeline(source, other)) return false;
+  return other.members?.some((member) => member.name === name) === true;
 }
 
 /** An unknown id fits any other. */

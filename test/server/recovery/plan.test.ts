@@ -139,6 +139,19 @@ describe("the next step", () => {
     expect(next?.step).toMatchObject({ stop: ["m1", "m2"], run: { command: "heal" } });
   });
 
+  test.for([
+    ["founded", "running"],
+    ["restored", "running"],
+    ["restored", "withdrawn"],
+  ] as const)("keeps a %s quorum that serves beside a %s member that has only a restored file", ([origin, kind]) => {
+    const quorum = [2, 3].map((n) => running(n, 2e9, { hasLeader: true, timeline: { ...timeline, origin } }));
+    const ofFile = { id: "b", origin: "restored", since: "2026-02-01T00:00:00Z", firstRevision: 3e9 };
+    const alone = { kind, hasLeader: kind === "running", timeline: ofFile, members: members.slice(0, 1) };
+    const stepAt = (revision: number) => nextStep([running(1, revision, alone), ...quorum], [])?.step;
+    expect(stepAt(3e9)).toEqual({ stop: ["m1"], run: { machine: "m1", command: "heal" }, start: ["m1"] });
+    expect(stepAt(3e9 + 1)?.run).not.toEqual({ machine: "m1", command: "heal" });
+  });
+
   test("waits for a member that is reading its data", () => {
     expect(nextStep([running(1, 4), empty(2), { kind: "busy", name: "m3" }], [])).toBeUndefined();
   });
