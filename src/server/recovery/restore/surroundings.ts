@@ -47,14 +47,15 @@ export async function surroundingsOf(
   const { advertisePeerUrls: ownUrls } = config;
   const { history, candidate, recovery: unstarted } = await readOwnTimeline(deps.sourceDisk, config);
   const earlier = (history ?? candidate)?.recovery ?? unstarted;
-  const former = isCopy(config, own)
-    ? []
-    : [...(own.members ?? []).flatMap(({ urls }) => urls), ...(earlier?.peers ?? [])];
+  const isUnlisted = isCopy(config, own);
+  const former = isUnlisted ? [] : [...(own.members ?? []).flatMap(({ urls }) => urls), ...(earlier?.peers ?? [])];
   const known = [...configuredMembers(config).flatMap(({ urls }) => urls), ...former];
-  const asked = answers.some(({ hasLeader }) => hasLeader) ? known.filter((url) => !ownUrls.includes(url)) : [];
+  // A recovered cluster still asks at the address of a member that it has removed. A restore there must not replace it.
+  const ownId = isUnlisted ? undefined : history?.id;
+  const asked =
+    isUnlisted || answers.some(({ hasLeader }) => hasLeader) ? known.filter((url) => !ownUrls.includes(url)) : [];
   const sibling = (await standingsAt(asked, ANSWER_MS, deps)).find(
-    (each) =>
-      each.hasLeader && each.timeline.id !== history?.id && overlap(each.known, ownUrls) && !lists(each, ownUrls),
+    (each) => each.hasLeader && each.timeline.id !== ownId && overlap(each.known, ownUrls) && !lists(each, ownUrls),
   );
   const peers = answers.filter(({ timeline }) => sibling === undefined || timeline?.id !== sibling.timeline.id);
   const sources = [
@@ -80,7 +81,8 @@ export function refuseSplitBrain({ own, peers: answers }: Surroundings, isOneOfS
   // Members of etcd and of earlier releases do not tell whether they have a leader.
   const running = peers.filter(({ kind }) => kind === "running" || kind === "unknown");
   const voters = running[0]?.members?.filter(({ isVoter }) => isVoter) ?? [];
-  if (!peers.some(({ hasLeader }) => hasLeader) && running.length < majority(voters.length)) return;
+  const voting = running.filter(({ memberId }) => memberId === undefined || voters.some(({ id }) => id === memberId));
+  if (!peers.some(({ hasLeader }) => hasLeader) && voting.length < majority(voters.length)) return;
   throw new RestoreError(
     `the cluster of this data still serves: ${running.map(({ name }) => name).join(", ")} answer. A second cluster at this peer URL would be a split ` +
       "brain. Run `quorate heal` with the settings of this member, or stop that cluster first; nothing was changed",

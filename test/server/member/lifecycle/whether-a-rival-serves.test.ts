@@ -3,6 +3,7 @@ import {
   type Own,
   replacementBy,
   strayingBeside,
+  unlistedRivals,
 } from "../../../../src/server/member/lifecycle/decisions/whether-a-rival-serves.ts";
 import type { Source } from "../../../../src/server/recovery/source.ts";
 import type { Answered } from "../../../../src/server/recovery/standing.ts";
@@ -41,6 +42,14 @@ test.each<[string, Partial<Answered>]>([
   ["is its own timeline", { timeline: { ...recovered.timeline, id: "old" } }],
 ])("a cluster that serves does not stop for a recovery that %s", (_, change) => {
   expect(replacementBy(serving, { ...recovered, ...change })).toBeUndefined();
+});
+
+test("a cluster that has removed a member does not ask that member's machine", () => {
+  const configured = ["m1", "m2", "m3"].map(urlOf);
+  const members = (...names: string[]) => names.map((name) => ({ peerURLs: [urlOf(name)] }));
+  expect(unlistedRivals(configured, members("m1", "m2"), false)).toEqual([]);
+  expect(unlistedRivals(configured, members("m1", "m2"), true)).toEqual([urlOf("m3")]);
+  expect(unlistedRivals(configured, members("m1"), false)).toEqual([urlOf("m2"), urlOf("m3")]);
 });
 
 const alone: Own = {

@@ -15,6 +15,19 @@ export interface Own extends Source {
 }
 
 /**
+ * Returns the addresses of the settings at which a rival may run, although the member list lacks them. A cluster that has grown without a
+ * recovery has removed those members on purpose, so a backup that is tried on such a machine must not stop it.
+ */
+export function unlistedRivals(
+  configured: readonly string[],
+  members: readonly { readonly peerURLs: readonly string[] }[],
+  isRecovered: boolean,
+): string[] {
+  if (members.length > 1 && !isRecovered) return [];
+  return configured.filter((url) => !members.some(({ peerURLs }) => peerURLs.includes(url)));
+}
+
+/**
  * An operator has recovered `other` in place of this cluster, which has then come back. The recovery must have named this member,
  * so the disk of another cluster stops nothing. A drill does not answer, and a copy at another address is never asked.
  */

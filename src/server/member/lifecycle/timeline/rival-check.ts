@@ -4,7 +4,7 @@ import { overlap, standingsAt } from "../../../recovery/standing.ts";
 import { type PeerAsker, sourceAt } from "../../../recovery/survey.ts";
 import type { Replicator } from "../../../replication/replicator.ts";
 import type { ClusterKeeper } from "../../cluster/cluster-keeper.ts";
-import { type Own, replacementBy, strayingBeside } from "../decisions/whether-a-rival-serves.ts";
+import { type Own, replacementBy, strayingBeside, unlistedRivals } from "../decisions/whether-a-rival-serves.ts";
 import { sourceOfRunning } from "../own-source.ts";
 import { ASK_MS, urlsAtAllSites } from "../survey.ts";
 
@@ -48,14 +48,14 @@ export class RivalCheck {
     if (config.isDrill || (this.#hasServed && !this.#own.hasLeader)) return;
     const members = machine.cluster.members();
     const absent = members.filter(({ id }) => id !== memberId && transport.activeSince(id) === undefined);
-    const unlisted = urlsAtAllSites(config).filter((url) => !members.some(({ peerURLs }) => overlap(peerURLs, [url])));
+    const recovery = this.#cluster.timeline.summary.history?.recovery;
+    const unlisted = unlistedRivals(urlsAtAllSites(config), members, recovery !== undefined);
     const [standings, sources] = await Promise.all([
       standingsAt([...absent.flatMap(({ peerURLs }) => peerURLs), ...unlisted], ASK_MS.intact, this.#deps),
       Promise.all((members.length === 1 ? unlisted : []).map((url) => sourceAt(url, ASK_MS.intact, this.#deps))),
     ]);
     if (scope.hasEnded) return;
     const own = this.#own;
-    const recovery = this.#cluster.timeline.summary.history?.recovery;
     // Siblings that do not list each other have their own rule.
     const rivals = standings.filter(
       ({ url, timeline }) => !unlisted.includes(url) || !overlap(timeline.recovery.sources, recovery?.sources ?? []),
