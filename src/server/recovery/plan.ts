@@ -171,7 +171,7 @@ export function isSameTimeline(one: Source, other: Source): boolean {
 
 /**
  * Whether `source` is of a cluster that has begun beside the data of `other`, and lacks writes that clients have seen there. Empty
- * members have bootstrapped it, or a member with older data has run with the flag --force-new-cluster. It may have a leader, but must
+ * members have bootstrapped it, or a member with older data was forced without a raise of its revision. It may have a leader, but must
  * not replace that data. A restored cluster is the operator's choice, and so is one whose revision was raised.
  */
 export function isStrayBeside(source: Source, other: Source): boolean {
