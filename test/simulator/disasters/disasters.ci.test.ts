@@ -69,6 +69,13 @@ test.each<[string, Disaster]>([
   ["leaves --force-new-cluster in the settings", FORGOTTEN_FLAG],
   ["restores the archive on each machine", RESTORE_ON_EACH_MACHINE],
   ["rolls all disks back behind the archive", ROLLBACK_BEHIND_ARCHIVE],
+  [
+    "forces a member that lacks the writes of the archive",
+    disasterOf(
+      { m1: "stale", m2: "lost", m3: "lost" },
+      { ...ETCD, archives: true, protection: "none", mistakes: [{ kind: "flag", machines: ["m1"], stopsAll: true }] },
+    ),
+  ],
   ["starts the old majority beside a restored member", RESTORE_BESIDE_OLD_MAJORITY],
 ])("the verdict holds if the operator %s", async (name, disaster) => {
   passing(await simulator.runDisaster(name, {}, disaster));

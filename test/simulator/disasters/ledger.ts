@@ -36,6 +36,11 @@ export class Ledger {
     this.#recovered.add(source);
   }
 
+  /** The operator has given up the recovery on this machine. */
+  hasHealed(machine: string): void {
+    this.#recovered.delete(machine);
+  }
+
   /** The operator has deleted the data of this machine. */
   forget(machine: string): void {
     this.sources.delete(machine);

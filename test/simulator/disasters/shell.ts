@@ -45,8 +45,8 @@ export class Shell {
         this.losses.push({ machine: machine.name, command: command.command, text, at: site.now() });
       }
     });
-    if (hasSucceeded && command.command !== "heal")
-      this.#ledger.hasRecovered(command.command === "restore" ? machine.name : undefined);
+    if (hasSucceeded && command.command === "heal") this.#ledger.hasHealed(machine.name);
+    else if (hasSucceeded) this.#ledger.hasRecovered(command.command === "restore" ? machine.name : undefined);
     return hasSucceeded;
   }
 

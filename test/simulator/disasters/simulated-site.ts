@@ -286,7 +286,7 @@ class SimulatedMachine implements Machine {
   /** A member without --join does not tell its cluster a new peer URL by itself. */
   newAddress(): Advice | undefined {
     const { server, config } = this.process ?? {};
-    if (server === undefined || config?.join !== undefined) return undefined;
+    if (server === undefined || config?.join !== undefined || !this.process?.describe().hasLeader) return undefined;
     const { url } = this.#pod;
     if (server.state.cluster.member(server.memberId)?.peerURLs.includes(url) !== false) return undefined;
     const run = async () => void (await this.call(() => server.membership.update(server.memberId, [url], AS_ROOT)));

@@ -95,17 +95,22 @@ export function judgeState(disaster: Disaster, story: Story, [reading, ...others
     throw new Failure("split brain", "the members have different keys or revisions");
   const { ledger, hasChosen } = story;
   const lost = ledger.original.filter((write) => lacks(reading, write));
+  // Of two bootstrapped clusters, the doctor keeps the one with the higher revision. The question of `heal` names the other.
+  const highestOriginal = Math.max(...ledger.original.map((write) => write.revision));
+  const isOvertaken = [...ledger.unrelated].some(
+    (write) => write.revision >= highestOriginal && !lacks(reading, write),
+  );
   // The operator may have chosen the data of a foreign cluster.
-  const isForeign = hasChosen && lost.length === ledger.original.length;
+  const isForeign = (hasChosen || isOvertaken) && lost.length === ledger.original.length;
   if (disaster.protection !== "none" && !isForeign && [reading, ...others].some(({ isProtected }) => !isProtected))
     throw new Failure("protection", "the cluster had authentication, and now serves clients without a login");
 
   for (const write of new Set([...ledger.sources.values()].flatMap((writes) => [...writes])))
-    if (lacks(reading, write)) judgeLoss(disaster, story, write);
+    if (lacks(reading, write)) judgeLoss(disaster, { ...story, hasChosen: hasChosen || isOvertaken }, write);
 
   const known = [...ledger.known.values()].flat();
   const highest = Math.max(0, ...known.map((write) => write.revision));
-  const isRaiseDue = lost.some((write) => known.includes(write));
+  const isRaiseDue = !isOvertaken && lost.some((write) => known.includes(write));
   if (revision < highest || (isRaiseDue && revision < LEAST_RAISE)) {
     const message = `the cluster has revision ${revision} and lacks ${lost.length} writes, although a source knew ${highest}`;
     throw new Failure("revisions", message);

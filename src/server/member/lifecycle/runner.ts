@@ -16,7 +16,7 @@ import { refuseOldInitialMembers, refuseOtherVersions } from "../../datadir/star
 import { type ArchivedEnd, release } from "../../datadir/start/member-data.ts";
 import type { Timeline } from "../../datadir/timeline/timeline-file.ts";
 import { appendArchived } from "../../recovery/force/archived-writes.ts";
-import { followFlag, warnOfUsedFlag } from "../../recovery/force/force-flag.ts";
+import { completeFromArchive, followFlag, warnOfUsedFlag } from "../../recovery/force/force-flag.ts";
 import { type ForceOrder, forceNewCluster } from "../../recovery/force/force-new-cluster.ts";
 import type { Member } from "../member.ts";
 import { answerSurveys, enterState } from "./answers.ts";
@@ -71,6 +71,7 @@ interface Attempt {
   forceOrder: ForceOrder | undefined;
   follow: Follow | GiveWay | undefined;
   hasTriedForce: boolean;
+  hasCompletedLog: boolean;
   repairs: number;
   hasNewStore: boolean;
 }
@@ -361,6 +362,10 @@ export class MemberRunner {
   async #force(order: ForceOrder | undefined): Promise<void> {
     const { config, log } = this.#deps;
     const data = must(this.#inspection?.data, "open data");
+    if (this.#hasNewForceFlag && !this.#current.hasCompletedLog) {
+      this.#current.hasCompletedLog = true;
+      if (await completeFromArchive(config, this.#deps, data)) return await this.#closeData();
+    }
     this.#current.hasTriedForce = true;
     if (this.#hasNewForceFlag) {
       this.#inspection = inspectOpenData(config, await followFlag(config, this.#deps, data));
@@ -485,6 +490,7 @@ export class MemberRunner {
       forceOrder,
       follow,
       hasTriedForce: false,
+      hasCompletedLog: false,
       repairs: 0,
       hasNewStore: false,
     };

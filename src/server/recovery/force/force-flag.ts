@@ -10,8 +10,11 @@
 import { messageOf } from "../../../../storage/is-error.ts";
 import type { Env } from "../../../platform/env.ts";
 import type { Archive } from "../../archive/archive.ts";
-import { type Overview, readOverview } from "../../archive/overview.ts";
+import { endOfTimeline } from "../../archive/lineage.ts";
+import { timelineIdOf } from "../../archive/objects.ts";
+import { type Overview, openTimelines, readOverview } from "../../archive/overview.ts";
 import type { Config } from "../../config/config.ts";
+import { ConfigError } from "../../config/flag-values.ts";
 import { hasMark, MARKS } from "../../datadir/files/markers.ts";
 import type { MemberData } from "../../datadir/start/member-data.ts";
 import { tornEntry } from "../../datadir/start/torn-force.ts";
@@ -19,6 +22,7 @@ import { pendingRaise } from "../../datadir/timeline/forced-raise.ts";
 import { withTimeout } from "../../replication/timers.ts";
 import { type Source, sourceText } from "../source.ts";
 import { highestKnownRevision, listedMembers, surveyPatiently } from "../survey.ts";
+import { appendArchived } from "./archived-writes.ts";
 import { ASK_MS, type ForceDeps, forceNewCluster, isAlone, isInPlace, QuorumError } from "./force-new-cluster.ts";
 
 /** The longest wait for the archive, and for peers that read their data. The clock covers the revisions that they do not tell. */
@@ -35,11 +39,33 @@ interface FlagDeps extends ForceDeps {
   readonly stopSignal: AbortSignal;
 }
 
+/** The member is a cluster of one, or an earlier attempt was interrupted. */
+const needsNoSurvey = (config: Config, opened: MemberData): boolean =>
+  tornEntry(config, opened) !== undefined || pendingRaise(opened) !== undefined || isAlone(config, opened);
+
 /** Returns the data with which the member runs. If it throws ConfigError, the flag still counts at the next start. */
 export async function followFlag(config: Config, deps: FlagDeps, opened: MemberData): Promise<MemberData> {
-  const isInterrupted = tornEntry(config, opened) !== undefined || pendingRaise(opened) !== undefined;
-  if (isInterrupted || isAlone(config, opened)) return await forceNewCluster(config, deps, opened);
+  if (needsNoSurvey(config, opened)) return await forceNewCluster(config, deps, opened);
   return await forceIfLost(config, deps, opened);
+}
+
+/** The flag asks no question, so it keeps the later writes of the archive if it can. Returns whether `opened` must be opened again. */
+export async function completeFromArchive(config: Config, deps: FlagDeps, opened: MemberData): Promise<boolean> {
+  if (needsNoSurvey(config, opened) || !isInPlace(config, opened)) return false;
+  const { tips = [], records = [] } = (await overviewIfReadable(deps)) ?? {};
+  const [tip, branch] = openTimelines(tips, records).filter(
+    ({ history, last }) => timelineIdOf(history) === opened.timeline.history?.id && last.index > opened.wal.lastIndex,
+  );
+  if (tip === undefined) return false;
+  try {
+    if (branch !== undefined) throw new ConfigError("the archive has several later branches");
+    await appendArchived({ ...deps, config }, opened, endOfTimeline(tip));
+  } catch (error) {
+    if (!(error instanceof ConfigError)) throw error;
+    if (!(error instanceof QuorumError))
+      deps.log.warn({ reason: error.message }, "--force-new-cluster gives up the later writes of the archive");
+  }
+  return true;
 }
 
 export async function warnOfUsedFlag(config: Config, { disk, log }: FlagDeps): Promise<void> {

@@ -66,6 +66,12 @@ test("a cluster of one stops beside the older cluster of its settings", () => {
   expect(strayingBeside(alone, leaderless)).toBeUndefined();
 });
 
+test("of two foreign clusters of one, the newer one stops", () => {
+  const other = { ...production, members: listed("m2"), missesMembers: true };
+  expect(strayingBeside(alone, other)).toBeDefined();
+  expect(strayingBeside({ ...serving, ...other }, { ...alone, missesMembers: true })).toBeUndefined();
+});
+
 test("a cluster of one goes on beside a cluster that is newer or does not list it, and a larger cluster always does", () => {
   const mistaken = { ...production, timeline: { id: "new", origin: "founded", since: "2026-07-01T00:00:00Z" } };
   expect(strayingBeside(alone, mistaken)).toBeUndefined();

@@ -45,10 +45,10 @@ export function strayingBeside(own: Own, other: Source): string | undefined {
   if (own.isUnusedRecovery && !own.hasServed && isListed && other.hasLeader)
     return `it was recovered, but ${other.name} still serves in a cluster with a member at this peer URL. To use the recovered data, stop that cluster, and restart this member`;
   if (own.timeline?.origin !== "founded") return undefined;
-  const { since, supersedes } = other.timeline ?? {};
-  const isOlder = since !== undefined && own.timeline.since !== undefined && since < own.timeline.since;
-  // A failover has taken this address out of its member list.
-  if (!(isOlder && isListed) && supersedes === undefined) return undefined;
+  const { since, id, supersedes } = other.timeline ?? {};
+  const isOlder = since !== undefined && `${since} ${id}` < `${own.timeline.since} ${own.timeline.id}`;
+  // A foreign cluster has never listed this address, and a failover has taken it out of its member list.
+  if (!(isOlder && (isListed || other.missesMembers)) && supersedes === undefined) return undefined;
   // A new member may have been started with a forgotten disk, which must not stop a member that serves.
   if (!other.hasLeader && (own.hasServed || !isStrayBeside(own, other))) return undefined;
   return `its data is a cluster of its own, but its settings name another cluster, where ${sourceText(other)}`;
