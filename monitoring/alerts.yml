@@ -263,7 +263,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: Promoted replicas have continued without {{ $labels.instance }}.
+          summary: The cluster has continued without {{ $labels.instance }}.
           description: This member may have the only copy of some writes. Save a snapshot of it before it joins as a replica.
           runbook_url: docs/sites.md#when-the-old-site-returns
 
