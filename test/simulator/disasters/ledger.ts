@@ -32,6 +32,14 @@ export class Ledger {
     this.sources.set(source, new Set([...(this.sources.get(source) ?? []), ...writes]));
   }
 
+  /** The machines that share with this one a write from after the disaster, and before `write`. */
+  clusterOf(machine: string, write: Write): string[] {
+    const earlier = [...(this.sources.get(machine) ?? [])].filter(
+      (each) => each.at < write.at && !this.original.includes(each),
+    );
+    return [...this.sources].flatMap(([name, writes]) => (earlier.some((each) => writes.has(each)) ? name : []));
+  }
+
   hasRecovered(source = FORCED_MEMBER): void {
     this.#recovered.add(source);
   }

@@ -124,7 +124,9 @@ function judgeLoss({ members }: Disaster, { ledger, losses, hasChosen }: Story, 
   const isOwed = ledger.original.includes(write) && !hasChosen;
   // When `heal` asks, the cluster has already continued without the write. That is too late if the doctor has led there.
   const inTime = losses.filter(({ command, at }) => at >= write.at && !(isOwed && command === "heal"));
-  if (!holders.some((holder) => inTime.some((loss) => isAbout(loss, holder))))
+  // The voters have a write too, even if no client has read it there before they stopped.
+  const mates = ledger.original.includes(write) ? [] : holders.flatMap((holder) => ledger.clusterOf(holder, write));
+  if (![...holders, ...mates].some((holder) => inTime.some((loss) => isAbout(loss, holder))))
     throw new Failure("durability", `${lost}, and no plan has named that`);
   const intact = [ARCHIVE, ...members.filter(isIntact).map(({ name }) => name)];
   if (isOwed && holders.some((holder) => intact.includes(holder)))
