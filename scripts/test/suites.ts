@@ -181,7 +181,7 @@ export const SUITES: Readonly<Record<string, Suite>> = {
 export const ISOLATED = [
   "{chaos,client,conformance,docker,e2e,embed,explore,release,scale,scripts,stress}/*",
   "{server/archive,tools/doctor}/*",
-  "tools/cli/{audit,help,channel,program,released}",
+  "tools/cli/{audit,help,channel,program,released,restore}",
   "server/client-port/rpc/http2/unsent-queue",
   "server/recovery/restore/salvage",
   "server/member/{leases/lease-memory,lifecycle/runner}",
