@@ -145,6 +145,14 @@ describe.each(["join", "new, heal"] as const)("the data of m1 with other setting
     expect(started("m2", 2, [], disks.damaged)).toMatchObject(refusal("m2"));
   });
 
+  test("learns its own name from a peer if it has not stored it", () => {
+    const members = [{ ...record(1), name: "" }, record(2), record(3)];
+    const unnamed = { ...disks.intact, members, latestMembers: members };
+    const peer = running(3, { members: [1, 2, 3].map(record) });
+    expect(started("m2", 2, [peer], unnamed)).toMatchObject(refusal("m2"));
+    expect(started("m1", 1, [peer], unnamed).kind).toBe("run");
+  });
+
   test("is renamed or moved", () => {
     expect([started("new", 1), started("new", 5), started("m1", 2)].map(({ kind }) => kind)).toEqual([
       "run",

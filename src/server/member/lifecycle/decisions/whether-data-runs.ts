@@ -40,10 +40,13 @@ function refuseClone({ config, join }: Situation, data: Intact): Action | undefi
  * then the process has the configuration file or the disk of another machine. A member that keeps its name may take any address.
  */
 export function refuseSettingsOfOtherMember({ config, survey }: Situation, data: Identity): Action | undefined {
-  const own = ownRecord(data);
-  if (!own?.name || own.name === config.name) return undefined;
   // The peers may know of a removal or a new name that this member has missed.
   const lists = survey.lists.filter((list) => conflictWith(data, list) === undefined);
+  // A member that has crashed soon after its first start has not stored its own name yet.
+  const own = [data, ...lists]
+    .map(({ members }) => ownRecord({ ...data, members: members ?? [] }))
+    .find((each) => each?.name);
+  if (own === undefined || own.name === config.name) return undefined;
   const other = (lists.length > 0 ? lists : [data])
     .flatMap(({ members = [] }) => members.filter(({ id }) => id !== own.id))
     .find(({ name, peerURLs }) => name === config.name || isAt({ urls: peerURLs }, config.advertisePeerUrls));
