@@ -1,4 +1,5 @@
 import { decode, encode } from "../../proto/codec.ts";
+import { rpcs } from "../../proto/generated/services.ts";
 import { type ApiError, Code, unknownMethod } from "../../src/api/errors.ts";
 import type { AnyHandler, CallContext, EncodedResponse, RequestReceiver, Rpc } from "../../src/api/rpc.ts";
 import { answerOf } from "../support/answer-of.ts";
@@ -118,7 +119,9 @@ export class ClientPort {
       const loseAnswer = this.#isLost();
       const context = this.#context(endpoint, client, options, caller);
       const answer = (response: Response | EncodedResponse): void => {
-        const encoded = isEncoded(response) ? Buffer.concat(response.pieces) : encode(rpc.response, response);
+        // The status of the last release lacks this field, which the current codec expects.
+        const whole = rpc.path === rpcs.MaintenanceStatus.path ? { timeline: "", ...response } : response;
+        const encoded = isEncoded(whole) ? Buffer.concat(whole.pieces) : encode(rpc.response, whole);
         const back = this.#network.transit(host, clientHost(client));
         if (back === undefined) return;
         const arrive = (): void => finish({ kind: "ok", response: decode(rpc.response, encoded) });

@@ -18,7 +18,7 @@ test("recover takes the writes of a promoted site that 0.6.0 has stopped, and ke
   await cluster.start();
   await cluster.client().login("root", PASSWORD);
   const access = [`--endpoints=${cluster.endpoints}`, `--user=root:${PASSWORD}`, ...patient];
-  const { stdout: output } = await succeed(quorate, "recover", `${directory}/b1.db`, "--prefix=", "--yes", ...access);
+  const { stdout: output } = await succeed(quorate, "recover", `${directory}/b1.db`, "--all", "--yes", ...access);
 
   expect(output).toContain("1 key to add, 1 to change, 1 to delete.");
   expect(output).toContain("Left out: 2 keys with a conflict");
