@@ -290,7 +290,13 @@ const ESSENTIALS: readonly Essential[] = [
   { flag: "data-dir", subject: "the data", otherNames: ["data-directory", "data-path"], needsValue: true },
   { flag: "wal-dir", subject: "the data" },
   ...FINDS_MEMBERS.map(
-    (flag): Essential => ({ flag, subject: "the members", alternatives: FINDS_MEMBERS, needsValue: true }),
+    (flag): Essential => ({
+      flag,
+      subject: "the members",
+      otherNames: flag === "join" ? ["join-urls"] : [],
+      alternatives: FINDS_MEMBERS,
+      needsValue: true,
+    }),
   ),
   { flag: "initial-cluster-state", subject: "the members", alternatives: ["join"] },
   { flag: "initial-cluster-token", subject: "the members", alternatives: ["join", "discovery-endpoints"] },

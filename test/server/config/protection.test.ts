@@ -138,6 +138,7 @@ test.each<[string, string, string, string?]>([
   ["data", "ETCD_CFG_DATA_DIR is ignored", "ETCD_CFG_DATA_DIR=/d ETCD_DATA_DIR=/e"],
   ["members", "initial_cluster in f", "", "initial_cluster: a=http://a:1"],
   ["members", "a of intial-cluster in f", "", "intial-cluster: {a: 'http://a:1'}"],
+  ["members", "ETCD_JOIN_URLS", "ETCD_JOIN_URLS=http://a:1"],
   ["members", "jion in f", "", "jion: http://a:1"],
   ["members", "initial-cluster in f is ignored, because it is empty", "", `${PEER}initial-cluster: ""`],
   ["members", "join in f is ignored, because it is empty", "", `${PEER}join: []`],
