@@ -1,6 +1,6 @@
 /** Only an old copy of a disk is left, and the archive has the timeline that has replaced it. */
 import { spawnSync } from "node:child_process";
-import { cpSync, renameSync, rmSync } from "node:fs";
+import { cpSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { expect, test } from "vitest";
 import { archived } from "../../server/archive/disaster.ts";
@@ -47,4 +47,30 @@ test("the first command that is printed keeps the archived writes", { timeout: 2
   expect(typed.status, typed.stderr).toBe(0);
   await cluster.start();
   expect(await cluster.client().text("late")).toBe("1");
+});
+
+test("a file replaces the archive's later writes only with their own flag", { timeout: 200_000 }, async () => {
+  const archive = directoryForTest();
+  const cluster = await startForTest(1, [`--archive=file://${archive}`, "--archive-interval=100ms"]);
+  const member = cluster.member(0);
+  const file = join(directoryForTest(), "backup.db");
+  expect(await run(quorate, ["snapshot", "save", file, `--endpoints=${member.endpoint}`])).toMatchObject({ code: 0 });
+  await cluster.client().put("late", "1");
+  await archived(cluster);
+  await member.kill("SIGTERM");
+  const restore = (...words: string[]) =>
+    run(quorate, ["restore", file, ...member.flags, "--discard-own-data", "--yes", ...words]);
+
+  const later = /Loss: .*archive.* later writes.*--skip-archived-writes\n/s;
+  expect(await restore()).toMatchObject({ code: 1, stderr: expect.stringMatching(later) });
+  renameSync(archive, `${archive}.away`);
+  writeFileSync(archive, "not a directory");
+  const unread = /Loss: the archive .* cannot be read.*--skip-archived-writes\n/s;
+  expect(await restore()).toMatchObject({ code: 1, stderr: expect.stringMatching(unread) });
+  rmSync(archive);
+  renameSync(`${archive}.away`, archive);
+
+  expect(await restore("--skip-archived-writes")).toMatchObject({ code: 0 });
+  await cluster.start();
+  expect(await cluster.client().text("late")).toBeUndefined();
 });

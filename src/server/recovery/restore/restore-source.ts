@@ -63,7 +63,7 @@ export async function restoreSource(
 
   const { own, peers, sibling } = surroundings;
   if (sibling !== undefined && !request.listsMembers) progress.say(siblingNote(sibling));
-  const overview = await readArchive(deps);
+  const { overview, unread } = await readArchive(deps);
   const archived = overview && deps.archive ? [...sourcesInArchive(deps.archive.url, overview, settings).keys()] : [];
   // Members that are listed together must get the same revision, whatever each of them has seen.
   const knownRevision = target.initialCluster.length > 1 ? 0 : highestKnownRevision([own, ...peers], overview);
@@ -73,21 +73,21 @@ export async function restoreSource(
     quorum: named.length > 1 ? majority(named.length) : undefined,
   };
 
-  // A source that has losses of its own asks for this one too, and is then the only one that asks.
-  const unasked = replacesData && source !== "own data" ? [replacementLoss(target)] : [];
-  let hasAsked = false;
-  const askOnce: AskOnce = (losses) => {
-    hasAsked = true;
-    return deps.askOnce([...unasked.splice(0), ...losses]);
-  };
-  const others = sibling ? [] : [...peers, ...(source === "archive" || settings.archive?.isReadOnly ? [] : archived)];
+  // The losses of the source wait for its revision, so that one question names all.
+  const losses = replacesData && source !== "own data" ? [replacementLoss(target)] : [];
+  const askOnce: AskOnce = async (ofSource) => void losses.push(...ofSource);
+  const isArchiveLeft = source !== "archive" && !settings.archive?.isReadOnly;
+  const laterLosses = (revision: number): Loss[] => [
+    ...laterWritesOf(peers, revision, "--confirm-lost"),
+    ...(isArchiveLeft ? [...laterWritesOf(archived, revision, "--skip-archived-writes"), ...unread] : []),
+  ];
   const create = async (config: Config): Promise<Made> => {
     const confirm = async (revision: number): Promise<void> => {
-      const later = laterWritesOf(others, revision);
+      const later = sibling ? [] : laterLosses(revision);
       // Scripts for etcd restore into a new directory while the former cluster runs, and cannot answer.
-      const asks = !hasAsked && (replacesData || named.length === 0);
+      const asks = replacesData || named.length === 0;
       if (!asks) for (const { text } of later) progress.say(`warning: ${text}`);
-      await askOnce(asks ? later : []);
+      await deps.askOnce([...losses, ...(asks ? later : [])]);
       if (overview !== undefined && !settings.archive?.isReadOnly) await chooseInArchive(disk, config, overview);
     };
     return await make(config, knownRevision, { ...deps, askOnce, confirm, ancestry });
@@ -100,22 +100,21 @@ export async function restoreSource(
   });
 }
 
-async function readArchive({ env, archive, progress }: RestoreSourceDeps): Promise<Overview | undefined> {
+async function readArchive({ env, archive }: RestoreSourceDeps): Promise<{ overview?: Overview; unread: Loss[] }> {
+  if (archive === undefined) return { unread: [] };
   try {
-    return archive && (await unlessSilent(env, readOverview(archive)));
+    return { overview: await unlessSilent(env, readOverview(archive)), unread: [] };
   } catch (error) {
-    progress.say(
-      `warning: the archive cannot be read (${messageOf(error)}), so the doctor may later ask you to choose its timeline`,
-    );
-    return undefined;
+    const text = `the archive ${archive.url} cannot be read (${messageOf(error)}), and may have later writes`;
+    return { unread: [{ text, flag: "--skip-archived-writes" }] };
   }
 }
 
-function laterWritesOf(sources: readonly Source[], revision: number): Loss[] {
+function laterWritesOf(sources: readonly Source[], revision: number, flag: string): Loss[] {
   return sources
     .filter(({ extent }) => extent !== undefined && extent.revision > revision)
     .map((source) => ({
       text: `${sourceText(source)}, and the restored state only ${revision}. The new cluster will not have those later writes`,
-      flag: "--discard-own-data",
+      flag,
     }));
 }

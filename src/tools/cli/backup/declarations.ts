@@ -11,6 +11,8 @@ const sharedFlags: readonly Flag[] = [
   flag("yes", "do not ask before data is given up that the report names"),
   flag("without-auth", "for a data directory: confirm that the cluster had no authentication, if damage hides that"),
   flag("discard-own-data", "replace the data in --data-dir, which moves to DATA-DIR/before-restore-N"),
+  flag("confirm-lost", "other members, which may have later writes, will never start with their data"),
+  flag("skip-archived-writes", "give up the writes that only the member's archive has"),
 ];
 
 const restoreFlags: readonly Flag[] = [
@@ -24,12 +26,7 @@ const restoreFlags: readonly Flag[] = [
 ];
 
 const withoutSource: Form = {
-  flags: [
-    ...sharedFlags,
-    flag("confirm-lost", "members that do not answer will never start with their data"),
-    flag("even-if-alive", "continue although another cluster shows signs of life"),
-    flag("skip-archived-writes", "give up the writes that only the archive has"),
-  ],
+  flags: [...sharedFlags, flag("even-if-alive", "continue although another cluster shows signs of life")],
   takesMemberFlags: true,
   run: withStores(async () => (await import("./restore/restore-member.ts")).restoreWithSettings),
 };
