@@ -1,5 +1,5 @@
 /**
- * Completes the log of the member that `quorate force-new-cluster` has chosen, with the later entries of the archive.
+ * Completes the log of the member that continues alone, with the later entries of the archive.
  *
  * The archive has only committed entries, and the member stores them as if its leader had sent them. So after a crash, it is still
  * a member of the former cluster, with a longer log. The next run of the command continues from there.
@@ -17,17 +17,18 @@ import { QuietLog } from "../../../platform/logging/quiet-log.ts";
 import { type Archive, untilAborted } from "../../archive/archive.ts";
 import { laterEntries } from "../../archive/later-entries.ts";
 import { digestAt } from "../../archive/log-object.ts";
+import { timelineIdOf } from "../../archive/objects.ts";
+import { type Overview, openTimelines, type Tip } from "../../archive/overview.ts";
 import type { Config } from "../../config/config.ts";
 import { ConfigError } from "../../config/flag-values.ts";
 import type { JoinDeps } from "../../datadir/start/join.ts";
 import type { MemberData } from "../../datadir/start/member-data.ts";
 import { membersAfter } from "../../datadir/start/members-ahead.ts";
 import type { TimelinePoint } from "../../datadir/timeline/descent.ts";
-import { refuseWithQuorum } from "./force-new-cluster.ts";
+import { latestCluster, refuseWithQuorum } from "./force-new-cluster.ts";
 
-const WITHOUT_ARCHIVED =
-  "To keep the archived writes, remove that cause, or stop a member and run `quorate restore` with its settings. To continue " +
-  "without them, add --skip-archived-writes";
+export const KEEP_ARCHIVED =
+  "To keep the archived writes, remove that cause, or stop a member and run `quorate restore` with its settings";
 
 interface AppendDeps extends JoinDeps {
   readonly config: Config;
@@ -36,6 +37,12 @@ interface AppendDeps extends JoinDeps {
   readonly archive?: Archive | undefined;
   readonly stopSignal: AbortSignal;
   readonly freeBytes?: (directory: string) => Promise<number>;
+}
+
+/** The open branches of a timeline that go beyond the entry `index`. A log can be completed only if there is exactly one. */
+export function laterBranches({ tips, records }: Overview, timelineId: string | undefined, index: number): Tip[] {
+  const open = openTimelines(tips, records);
+  return open.filter(({ history, last }) => timelineIdOf(history) === timelineId && last.index > index);
 }
 
 /** `data` is outdated afterwards, also after a failure, and must be opened again. Throws ConfigError if the entries cannot be used. */
@@ -56,7 +63,7 @@ export async function appendArchived(deps: AppendDeps, data: MemberData, end: Ti
 /** Reads all entries once before the first is stored, so that a refusal leaves the log as it is. */
 async function check(deps: AppendDeps, data: MemberData, end: TimelinePoint): Promise<void> {
   const { maxLearners, walDir, walSegmentBytes } = deps.config;
-  let cluster = membersAfter(data.machine.cluster, data.restored.entries, maxLearners);
+  let cluster = latestCluster(deps.config, data);
   let neededBytes = 2 * (await fittingBytes(deps.disk, walDir, walSegmentBytes));
   for await (const entries of missingEntries(deps, data, end)) {
     if (confChangesIn(entries).length > 0) cluster = membersAfter(cluster, entries, maxLearners);
@@ -108,4 +115,6 @@ async function archivedDigest(wal: Wal, index: number): Promise<number | undefin
 }
 
 const unusable = (why: string): ConfigError =>
-  new ConfigError(`it cannot apply the later entries of the archive: ${why}. ${WITHOUT_ARCHIVED}`);
+  new ConfigError(
+    `it cannot apply the later entries of the archive: ${why}. ${KEEP_ARCHIVED}. To continue without them, add --skip-archived-writes`,
+  );

@@ -11,8 +11,7 @@ import { messageOf } from "../../../../storage/is-error.ts";
 import type { Env } from "../../../platform/env.ts";
 import type { Archive } from "../../archive/archive.ts";
 import { endOfTimeline } from "../../archive/lineage.ts";
-import { timelineIdOf } from "../../archive/objects.ts";
-import { type Overview, openTimelines, readOverview } from "../../archive/overview.ts";
+import { type Overview, readOverview } from "../../archive/overview.ts";
 import type { Config } from "../../config/config.ts";
 import { ConfigError } from "../../config/flag-values.ts";
 import { hasMark, MARKS } from "../../datadir/files/markers.ts";
@@ -22,7 +21,7 @@ import { pendingRaise } from "../../datadir/timeline/forced-raise.ts";
 import { withTimeout } from "../../replication/timers.ts";
 import { type Source, sourceText } from "../source.ts";
 import { highestKnownRevision, listedMembers, surveyPatiently } from "../survey.ts";
-import { appendArchived } from "./archived-writes.ts";
+import { appendArchived, laterBranches } from "./archived-writes.ts";
 import { ASK_MS, type ForceDeps, forceNewCluster, isAlone, isInPlace, QuorumError } from "./force-new-cluster.ts";
 
 /** The longest wait for the archive, and for peers that read their data. The clock covers the revisions that they do not tell. */
@@ -43,19 +42,11 @@ interface FlagDeps extends ForceDeps {
 const needsNoSurvey = (config: Config, opened: MemberData): boolean =>
   tornEntry(config, opened) !== undefined || pendingRaise(opened) !== undefined || isAlone(config, opened);
 
-/** Returns the data with which the member runs. If it throws ConfigError, the flag still counts at the next start. */
-export async function followFlag(config: Config, deps: FlagDeps, opened: MemberData): Promise<MemberData> {
-  if (needsNoSurvey(config, opened)) return await forceNewCluster(config, deps, opened);
-  return await forceIfLost(config, deps, opened);
-}
-
 /** The flag asks no question, so it keeps the later writes of the archive if it can. Returns whether `opened` must be opened again. */
 export async function completeFromArchive(config: Config, deps: FlagDeps, opened: MemberData): Promise<boolean> {
   if (needsNoSurvey(config, opened) || !isInPlace(config, opened)) return false;
-  const { tips = [], records = [] } = (await overviewIfReadable(deps)) ?? {};
-  const [tip, branch] = openTimelines(tips, records).filter(
-    ({ history, last }) => timelineIdOf(history) === opened.timeline.history?.id && last.index > opened.wal.lastIndex,
-  );
+  const overview = await overviewIfReadable(deps);
+  const [tip, branch] = overview ? laterBranches(overview, opened.timeline.history?.id, opened.wal.lastIndex) : [];
   if (tip === undefined) return false;
   try {
     if (branch !== undefined) throw new ConfigError("the archive has several later branches");
@@ -73,7 +64,9 @@ export async function warnOfUsedFlag(config: Config, { disk, log }: FlagDeps): P
     log.warn({ reason: "this member has already run with it", advice: FORCE_AGAIN }, NO_EFFECT);
 }
 
-async function forceIfLost(config: Config, deps: FlagDeps, opened: MemberData): Promise<MemberData> {
+/** Returns the data with which the member runs. If it throws ConfigError, the flag still counts at the next start. */
+export async function followFlag(config: Config, deps: FlagDeps, opened: MemberData): Promise<MemberData> {
+  if (needsNoSurvey(config, opened)) return await forceNewCluster(config, deps, opened);
   const own: Source = { kind: "offline", name: config.name, members: listedMembers(opened.ahead.cluster.members()) };
   const say = (line: string): void => deps.log.info({}, line);
   const patience = { answerMs: ASK_MS, busyMs: PATIENCE_MS, signal: deps.stopSignal, say };

@@ -226,7 +226,7 @@ function supersededIds(config: Config, opened: MemberData, cluster: Cluster, ord
   return [former.id, ...(former.supersedes ?? [])].slice(0, MAX_SUPERSEDED);
 }
 
-const latestCluster = ({ maxLearners }: Config, { machine, restored }: MemberData): Cluster =>
+export const latestCluster = ({ maxLearners }: Config, { machine, restored }: MemberData): Cluster =>
   membersAfter(machine.cluster, restored.entries, maxLearners);
 
 /** Whether the member has the peer URL that its cluster knows. */

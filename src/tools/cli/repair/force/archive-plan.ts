@@ -10,6 +10,7 @@ import { timelineIdOf } from "../../../../server/archive/objects.ts";
 import { type Overview, openTimelines, readOverview, type Tip } from "../../../../server/archive/overview.ts";
 import type { TimelinePoint } from "../../../../server/datadir/timeline/descent.ts";
 import type { Running } from "../../../../server/member/lifecycle/joining/presences.ts";
+import { laterBranches } from "../../../../server/recovery/force/archived-writes.ts";
 import type { Source } from "../../../../server/recovery/source.ts";
 import { sourcesInArchive } from "../../../../server/recovery/survey.ts";
 import { sleep } from "../../../../server/replication/timers.ts";
@@ -112,11 +113,10 @@ async function laterWrites(
     return loss(`the archive ${archive.url} is empty or not mounted, so later writes may be missing`);
   const related = withDescendants(overview, chosen);
   const open = openTimelines(overview.tips, overview.records).filter((tip) => related.includes(tip));
-  const own = open.filter(({ history }) => timelineIdOf(history) === view.historyId);
-  if (own.length === 0 && open.length > 0)
+  if (open.length > 0 && !open.some(({ history }) => timelineIdOf(history) === view.historyId))
     return loss(`the archive shows that the cluster has already continued as ${choicesText(open)}`);
   const index = view.commitIndex ?? view.lastIndex;
-  const later = own.filter(({ last }) => last.index > index);
+  const later = laterBranches(overview, view.historyId, index);
   const [tip] = later;
   if (tip === undefined) return { writes: "it has no later writes of this cluster" };
   if (later.length > 1)

@@ -22,6 +22,7 @@ import {
   runningMembers,
   withdrawnAdvice,
 } from "../../../../server/member/lifecycle/joining/presences.ts";
+import { KEEP_ARCHIVED } from "../../../../server/recovery/force/archived-writes.ts";
 import type { ForceOrder } from "../../../../server/recovery/force/force-new-cluster.ts";
 import {
   type Continuation,
@@ -148,10 +149,9 @@ function lossesInArchive({ isAlive, life, isLoss, writes }: ArchivePlan): Loss[]
   const alive =
     `the members that do not answer are alive: ${life}. Repair the network, or stop them. If they have failed just now, run ` +
     "this command again. Otherwise the new cluster replaces one that runs, and loses its further writes";
-  const archived = `${writes}. To keep the archived writes, remove that cause, or stop a member and run \`quorate restore\` with its settings`;
   return [
     ...(isAlive ? [{ text: alive, flag: "--even-if-alive" }] : []),
-    ...(isLoss ? [{ text: archived, flag: "--skip-archived-writes" }] : []),
+    ...(isLoss ? [{ text: `${writes}. ${KEEP_ARCHIVED}`, flag: "--skip-archived-writes" }] : []),
   ];
 }
 
