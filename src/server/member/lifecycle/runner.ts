@@ -5,25 +5,24 @@ import type { Logger } from "../../../platform/logging/log.ts";
 import { CurrentState, type StateName } from "../../../platform/member-state.ts";
 import { QUORATE_COMMIT, QUORATE_VERSION } from "../../../platform/version.ts";
 import type { Config } from "../../config/config.ts";
-import { ConfigError } from "../../config/flag-values.ts";
 import { refuseUnprotectedBootstrap } from "../../config/protection.ts";
 import { adoptEtcd, keepOutEtcd } from "../../datadir/etcd/adoption.ts";
 import { setRemovedAside } from "../../datadir/files/damaged-data.ts";
-import { hasMark, MARKS, removeMark, setMark } from "../../datadir/files/markers.ts";
+import { MARKS, setMark } from "../../datadir/files/markers.ts";
 import { memberDirOf } from "../../datadir/files/state-files.ts";
 import type { Source } from "../../datadir/start/bootstrap.ts";
 import { refuseOldInitialMembers, refuseOtherVersions } from "../../datadir/start/join.ts";
 import { type ArchivedEnd, release } from "../../datadir/start/member-data.ts";
 import type { Timeline } from "../../datadir/timeline/timeline-file.ts";
-import { appendArchived } from "../../recovery/force/archived-writes.ts";
-import { completeFromArchive, followFlag, warnOfUsedFlag } from "../../recovery/force/force-flag.ts";
-import { type ForceOrder, forceNewCluster } from "../../recovery/force/force-new-cluster.ts";
+import { warnOfUsedFlag } from "../../recovery/force/force-flag.ts";
+import type { ForceOrder } from "../../recovery/force/force-new-cluster.ts";
 import type { Member } from "../member.ts";
 import { answerSurveys, enterState } from "./answers.ts";
 import { decide, dependsOnPeers } from "./decide.ts";
 import type { Action, DiskSituation, Fetch, Follow, GiveWay, Situation } from "./decisions/actions.ts";
 import { decideFromDisk } from "./decisions/from-disk.ts";
 import { assertInvariants } from "./decisions/invariants.ts";
+import { Forcing } from "./forcing.ts";
 import { Healing } from "./healing.ts";
 import type { Host, LoopDeps, RunnerEvents } from "./host.ts";
 import { Incarnation, type RunOptions } from "./incarnation.ts";
@@ -68,10 +67,8 @@ interface Attempt {
   readonly incarnation: Incarnation;
   readonly surveyor: Surveyor;
   readonly waiting: Waiting;
-  forceOrder: ForceOrder | undefined;
+  readonly forceOrder: ForceOrder | undefined;
   follow: Follow | GiveWay | undefined;
-  hasTriedForce: boolean;
-  hasCompletedLog: boolean;
   repairs: number;
   hasNewStore: boolean;
 }
@@ -83,6 +80,7 @@ export class MemberRunner {
   readonly #successorCheck: SuccessorCheck | undefined;
   readonly #formerCluster: FormerCluster | undefined;
   readonly #siblings: Siblings;
+  readonly #forcing = new Forcing();
   readonly #state: CurrentState;
   #deps: LoopDeps & RunnerEvents;
   #endpoint: JoinEndpoint | undefined;
@@ -94,8 +92,6 @@ export class MemberRunner {
   #healing: Healing | undefined;
   /** The data cannot be a copy, because this process has created it or has run with it. */
   #isOriginal = false;
-  /** From the last inspection. */
-  #hasNewForceFlag = false;
   #current: Attempt;
 
   constructor(config: Config, host: Host, events: RunnerEvents) {
@@ -202,15 +198,14 @@ export class MemberRunner {
   async #inspect(): Promise<Finding> {
     if (this.#state.name !== "joining") this.#setState("opening");
     await this.#closeHealing();
-    const { disk, config } = this.#deps;
-    this.#hasNewForceFlag = config.forceNewCluster && !(await hasMark(disk, config, MARKS.usedForceFlag));
-    return await inspect(disk, config);
+    await this.#forcing.inspect(this.#deps);
+    return await inspect(this.#deps.disk, this.#deps.config);
   }
 
   #diskSituation(finding: Finding): DiskSituation {
-    const { forceOrder, follow, hasTriedForce, repairs } = this.#current;
+    const { forceOrder, follow, repairs } = this.#current;
     const { config } = this.#deps;
-    const hasNewForceFlag = this.#hasNewForceFlag;
+    const { hasNewFlag: hasNewForceFlag, hasTried: hasTriedForce } = this.#forcing;
     // The operator has chosen this data, so it is not replaced if it is damaged.
     const isChosen = hasNewForceFlag && finding.kind !== "empty";
     const mayHeal = config.heal && repairs < MAX_REPAIRS && !isChosen;
@@ -334,11 +329,7 @@ export class MemberRunner {
     const opening = await this.#current.incarnation.open(source).catch(blockedByDamage);
     this.#inspection =
       opening.kind === "open" ? inspectOpenData(this.#deps.config, opening.data) : { finding: opening };
-    if (opening.kind !== "open") return;
-    const { disk, config } = this.#deps;
-    if (!config.forceNewCluster) await removeMark(disk, config, MARKS.usedForceFlag);
-    // A member that has just been added has nothing to force.
-    else if (source.start !== undefined) await this.#useForceFlag();
+    if (opening.kind === "open") await this.#forcing.onOpened(this.#deps, source.start !== undefined);
   }
 
   /** The member may have waited for days since its inspection, and an operator may have put data on the disk. So it looks again. */
@@ -354,38 +345,10 @@ export class MemberRunner {
     this.#isOriginal ||= isNew;
   }
 
-  async #useForceFlag(): Promise<void> {
-    await setMark(this.#deps.disk, this.#deps.config, MARKS.usedForceFlag);
-    this.#hasNewForceFlag = false;
-  }
-
   async #force(order: ForceOrder | undefined): Promise<void> {
-    const { config, log } = this.#deps;
-    const data = must(this.#inspection?.data, "open data");
-    if (this.#hasNewForceFlag && !this.#current.hasCompletedLog) {
-      this.#current.hasCompletedLog = true;
-      if (await completeFromArchive(config, this.#deps, data)) return await this.#closeData();
-    }
-    this.#current.hasTriedForce = true;
-    if (this.#hasNewForceFlag) {
-      this.#inspection = inspectOpenData(config, await followFlag(config, this.#deps, data));
-      return await this.#useForceFlag();
-    }
-    try {
-      if (order?.archived !== undefined) {
-        await appendArchived(this.#deps, data, order.archived).finally(() => this.#closeData());
-        // The next rounds open the longer log, and follow the rest of the order.
-        this.#current.forceOrder = { ...order, archived: undefined };
-        this.#current.hasTriedForce = false;
-        return;
-      }
-      this.#inspection = inspectOpenData(config, await forceNewCluster(config, this.#deps, data, order));
-    } catch (error) {
-      // If the order of the command is refused, the member runs on as before. An interrupted attempt fails the start instead.
-      if (order === undefined || !(error instanceof ConfigError)) throw error;
-      log.error({ reason: error.message }, "this member does not continue alone");
-      this.#endpoint?.refuseForce(error.message);
-    }
+    const data = await this.#forcing.step(this.#deps, must(this.#inspection?.data, "open data"), order, this.#endpoint);
+    if (data === undefined) return await this.#closeData();
+    this.#inspection = inspectOpenData(this.#deps.config, data);
   }
 
   async #follow({ successor, member }: Follow): Promise<void> {
@@ -483,14 +446,13 @@ export class MemberRunner {
 
   #prepare(forceOrder?: ForceOrder, follow?: Follow | GiveWay): Attempt {
     const deps = this.#deps;
+    this.#forcing.reset();
     return {
       incarnation: new Incarnation(deps),
       surveyor: new Surveyor(deps),
       waiting: new Waiting(deps),
       forceOrder,
       follow,
-      hasTriedForce: false,
-      hasCompletedLog: false,
       repairs: 0,
       hasNewStore: false,
     };
