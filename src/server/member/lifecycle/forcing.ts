@@ -39,9 +39,9 @@ export class Forcing {
     const completesLog = !this.#hasCompletedLog;
     this.#hasCompletedLog = true;
     if (this.hasNewFlag) {
-      if (completesLog && (await completeFromArchive(config, deps, data))) return undefined;
+      if (completesLog && (await completeFromArchive(deps, data))) return undefined;
       this.hasTried = true;
-      const forced = await followFlag(config, deps, data);
+      const forced = await followFlag(deps, data);
       await this.#useFlag(deps);
       return forced;
     }

@@ -176,7 +176,7 @@ export class MemberRunner {
     // If a port is in use, the data directory often gives a better error, such as which process runs this member already.
     await openPorts?.().catch((error: unknown) => this.#deps.log.warn({ error: String(error) }, "cannot listen yet"));
     try {
-      await warnOfUsedFlag(this.#deps.config, this.#deps);
+      await warnOfUsedFlag(this.#deps);
       while (!signal.aborted) {
         this.#inspection ??= { finding: await this.#inspect() };
         const { finding } = this.#inspection;

@@ -30,7 +30,7 @@ import { latestCluster, refuseWithQuorum } from "./force-new-cluster.ts";
 export const KEEP_ARCHIVED =
   "To keep the archived writes, remove that cause, or stop a member and run `quorate restore` with its settings";
 
-interface AppendDeps extends JoinDeps {
+export interface AppendDeps extends JoinDeps {
   readonly config: Config;
   readonly env: Env;
   readonly disk: Disk;

@@ -8,8 +8,6 @@
  * 3. The member continues alone, without their latest writes.
  */
 import { messageOf } from "../../../../storage/is-error.ts";
-import type { Env } from "../../../platform/env.ts";
-import type { Archive } from "../../archive/archive.ts";
 import { endOfTimeline } from "../../archive/lineage.ts";
 import { type Overview, readOverview } from "../../archive/overview.ts";
 import type { Config } from "../../config/config.ts";
@@ -21,7 +19,7 @@ import { pendingRaise } from "../../datadir/timeline/forced-raise.ts";
 import { withTimeout } from "../../replication/timers.ts";
 import { type Source, sourceText } from "../source.ts";
 import { highestKnownRevision, listedMembers, surveyPatiently } from "../survey.ts";
-import { appendArchived, laterBranches } from "./archived-writes.ts";
+import { type AppendDeps, appendArchived, laterBranches } from "./archived-writes.ts";
 import { ASK_MS, type ForceDeps, forceNewCluster, isAlone, isInPlace, QuorumError } from "./force-new-cluster.ts";
 
 /** The longest wait for the archive, and for peers that read their data. The clock covers the revisions that they do not tell. */
@@ -32,25 +30,22 @@ const FORCE_AGAIN =
   "remove the flag from the settings. To continue alone after a later loss of quorum, stop this member and run `quorate restore` " +
   "with its settings, or start it once without the flag and then with it";
 
-interface FlagDeps extends ForceDeps {
-  readonly env: Env;
-  readonly archive?: Archive | undefined;
-  readonly stopSignal: AbortSignal;
-}
+type FlagDeps = ForceDeps & AppendDeps;
 
 /** The member is a cluster of one, or an earlier attempt was interrupted. */
 const needsNoSurvey = (config: Config, opened: MemberData): boolean =>
   tornEntry(config, opened) !== undefined || pendingRaise(opened) !== undefined || isAlone(config, opened);
 
 /** The flag asks no question, so it keeps the later writes of the archive if it can. Returns whether `opened` must be opened again. */
-export async function completeFromArchive(config: Config, deps: FlagDeps, opened: MemberData): Promise<boolean> {
+export async function completeFromArchive(deps: FlagDeps, opened: MemberData): Promise<boolean> {
+  const { config } = deps;
   if (needsNoSurvey(config, opened) || !isInPlace(config, opened)) return false;
   const overview = await overviewIfReadable(deps);
   const [tip, branch] = overview ? laterBranches(overview, opened.timeline.history?.id, opened.wal.lastIndex) : [];
   if (tip === undefined) return false;
   try {
     if (branch !== undefined) throw new ConfigError("the archive has several later branches");
-    await appendArchived({ ...deps, config }, opened, endOfTimeline(tip));
+    await appendArchived(deps, opened, endOfTimeline(tip));
   } catch (error) {
     if (!(error instanceof ConfigError)) throw error;
     if (!(error instanceof QuorumError))
@@ -59,13 +54,14 @@ export async function completeFromArchive(config: Config, deps: FlagDeps, opened
   return true;
 }
 
-export async function warnOfUsedFlag(config: Config, { disk, log }: FlagDeps): Promise<void> {
+export async function warnOfUsedFlag({ config, disk, log }: FlagDeps): Promise<void> {
   if (config.forceNewCluster && (await hasMark(disk, config, MARKS.usedForceFlag)))
     log.warn({ reason: "this member has already run with it", advice: FORCE_AGAIN }, NO_EFFECT);
 }
 
 /** Returns the data with which the member runs. If it throws ConfigError, the flag still counts at the next start. */
-export async function followFlag(config: Config, deps: FlagDeps, opened: MemberData): Promise<MemberData> {
+export async function followFlag(deps: FlagDeps, opened: MemberData): Promise<MemberData> {
+  const { config } = deps;
   if (needsNoSurvey(config, opened)) return await forceNewCluster(config, deps, opened);
   const own: Source = { kind: "offline", name: config.name, members: listedMembers(opened.ahead.cluster.members()) };
   const say = (line: string): void => deps.log.info({}, line);
