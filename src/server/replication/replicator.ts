@@ -15,7 +15,7 @@ import type { Wal, WalDamagedError } from "../../../storage/wal/wal.ts";
 import { digestOf } from "../../../storage/wal/wal-digest.ts";
 import { PATIENT } from "../../api/call-limits.ts";
 import { ANONYMOUS } from "../../api/caller.ts";
-import { BRANCH_ADVICE, DATA_LOST, OTHER_BRANCH, SUPERSEDED, SUPERSEDED_ADVICE } from "../../api/data-lost.ts";
+import { DATA_LOST, OTHER_BRANCH, WITHDRAWAL_ADVICE } from "../../api/data-lost.ts";
 import { ApiError, errors, type Refusal } from "../../api/errors.ts";
 import { hexId } from "../../api/ids.ts";
 import { promised } from "../../api/waiter.ts";
@@ -307,7 +307,7 @@ export class Replicator {
   }
 
   /**
-   * Leaves the cluster until the next start. `reason` says how this log differs from the cluster's. Without it, the files of this
+   * Leaves the cluster until the next start. `reason` gives the details of `refusal`. Without it, the files of this
    * member are gone. The others see a member that is down. The applied state stays readable. Resolves when the connections are closed.
    */
   withdraw(reason?: string, refusal = reason === undefined ? DATA_LOST : OTHER_BRANCH): Promise<void> {
@@ -316,7 +316,7 @@ export class Replicator {
   }
 
   async #withdraw(reason: string | undefined, refusal: Refusal): Promise<void> {
-    const advice = refusal === SUPERSEDED ? SUPERSEDED_ADVICE : BRANCH_ADVICE;
+    const advice = WITHDRAWAL_ADVICE.get(refusal);
     const text = refusal.message.replace("etcdserver: ", "");
     if (reason !== undefined) this.log.error({ reason, advice }, `${text}; this member withdraws`);
     this.proposals.stop();

@@ -1,7 +1,7 @@
 import type { MemberListRequest, RangeRequest } from "../../../proto/generated/etcdserverpb.ts";
 import { AlarmType } from "../../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../../proto/generated/services.ts";
-import { OTHER_BRANCH, SUPERSEDED } from "../../api/data-lost.ts";
+import { WITHDRAWAL_ADVICE } from "../../api/data-lost.ts";
 import { type ApiError, errors, GO_CLIENT_VERSION, NotReady } from "../../api/errors.ts";
 import { REBUILD_METADATA } from "../../api/rebuild-metadata.ts";
 import type {
@@ -37,7 +37,7 @@ function isServedWhileStarting(server: Server, path: string, request: unknown, c
   if (isLocal && server.service.servesOwnState && !server.access.lacksLogin(context)) return true;
   if (path === rpcs.ClusterMemberList.path) return !(request as MemberListRequest).linearizable;
   if (path !== rpcs.MaintenanceSnapshot.path) return path === rpcs.MaintenanceStatus.path;
-  if (server.withdrawn.reason === OTHER_BRANCH || server.withdrawn.reason === SUPERSEDED) return true;
+  if (WITHDRAWAL_ADVICE.has(server.withdrawn.reason)) return true;
   // The store may be old or of another timeline. A rebuild checks that, but a backup would not.
   if (context.metadata(REBUILD_METADATA) === undefined) return false;
   // Without a leader, this may be the last copy. With one, it is an old copy. A member that has never served has none.

@@ -59,7 +59,8 @@ export const STATE_WORDS = {
   },
   withdrawn: {
     does: "has withdrawn from the cluster",
-    meaning: "Its log differs from the log of the other members, so it accepts no writes and does not vote.",
+    meaning:
+      "Its data belongs to another timeline or branch than that of the other members, so it accepts no writes and does not vote.",
     nextStep:
       "Keep it running, because it may have the only copy of some writes. Give the doctor the endpoints of all members.",
     manual: "repair.md#a-virtual-machine-or-disk-that-was-rolled-back-or-cloned",

@@ -253,7 +253,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: The log of {{ $labels.instance }} differs from the log of its cluster.
+          summary: The data of {{ $labels.instance }} differs from the data of its peers.
           description: This member may have the only copy of some writes. Run `quorate doctor` before you delete its data.
           runbook_url: DOCS/monitor.md#states-of-a-member
 

@@ -1,7 +1,9 @@
 import { expect, test } from "vitest";
 import type { Recovery } from "../../../../src/server/datadir/timeline/recovery.ts";
+import { replacementBy } from "../../../../src/server/member/lifecycle/decisions/whether-a-rival-serves.ts";
 import {
   afterMeetingSiblings,
+  isLeftToSiblings,
   withSiblings,
   yieldsTo,
 } from "../../../../src/server/member/lifecycle/decisions/which-sibling-continues.ts";
@@ -97,6 +99,41 @@ test("a drill on a machine of a cluster does not stop that cluster", () => {
   const drill = { hasWrites: true, revision: 9e12 };
   expect(both(production, member(3, drill))).toEqual(["continues", "retire"]);
   expect(verdict(production, member(3, drill, { sources: [idOf(1)] }))).toBe("continues");
+});
+
+test("a cluster does not withdraw for a sibling on one of its machines, because that sibling retires", () => {
+  const production = member(1, { hasWrites: true, listed: [[urlOf(2)], [urlOf(3)]] });
+  const mistake = member(3, { hasWrites: true, revision: 9e12 }, { peers: [urlOf(1), urlOf(2)] });
+  const extent = { revision: production.revision, index: 1, unapplied: 0, lacks: [] };
+  const own = { ...production, kind: "running", extent, hasServed: true, isUnusedRecovery: false } as const;
+  expect(replacementBy(own, mistake)).toBeDefined();
+  expect(verdict(mistake, production)).toBe("retire");
+  expect(isLeftToSiblings(production, mistake)).toBe(true);
+});
+
+test("a listed member that would not yield stays a rival, so that two clusters do not both serve", () => {
+  const production = member(1, { hasWrites: true, listed: [[urlOf(2)], [urlOf(3)]] });
+  const strong = { hasWrites: true, revision: 9e12 };
+  expect(isLeftToSiblings(production, member(3, strong, { sources: [idOf(1), SOURCE] }))).toBe(false);
+  expect(isLeftToSiblings(production, member(3, strong, { sources: [idOf(9)] }))).toBe(false);
+  expect(isLeftToSiblings(production, member(3, { ...strong, listed: [[urlOf(1)]] }))).toBe(false);
+  expect(isLeftToSiblings({ ...production, known: [urlOf(2)] }, member(3, strong))).toBe(false);
+});
+
+test("the lower revision continues only in the three cases of the manual, and the other member then never serves it", () => {
+  const EITHER = [false, true];
+  const pairs = EITHER.flatMap((one) => EITHER.map((other) => [one, other] as const));
+  for (const [hasWrites, otherHasWrites] of pairs) {
+    for (const [contains, hasReplaced] of pairs) {
+      const sources = hasReplaced ? [idOf(2), SOURCE] : [SOURCE];
+      const lower = member(1, { hasWrites, revision: 150, listed: contains ? [[urlOf(2)]] : [] }, { sources });
+      const higher = member(2, { hasWrites: otherHasWrites, revision: 200 });
+      const continues = (hasWrites && !otherHasWrites) || contains || hasReplaced;
+      expect(both(lower, higher), JSON.stringify([lower, higher])).toEqual(
+        continues ? ["continues", "retire"] : [hasWrites ? "retire" : "giveWay", "continues"],
+      );
+    }
+  }
 });
 
 test("a copy at another address, and a member from another source, are no siblings", () => {

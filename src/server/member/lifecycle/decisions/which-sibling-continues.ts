@@ -36,6 +36,13 @@ export function yieldsTo(own: Standing, other: Standing): boolean {
   return lead === 0 ? String(other.urls) < String(own.urls) : lead > 0;
 }
 
+/** Whether the order of siblings decides between the two, so that `own` must not also withdraw for `other` as for a rival. */
+export function isLeftToSiblings(own: Standing, other: Standing): boolean {
+  if (!lists(own, other.urls)) return overlap(own.timeline.recovery.sources, other.timeline.recovery.sources);
+  // A member asks only for siblings that it does not list.
+  return !lists(other, own.urls) && yieldsTo(other, own);
+}
+
 /** `wasSeen`: a client may have seen the revision of this member. Returns undefined if this member continues. */
 export function afterMeetingSiblings({ own, others }: Meeting, wasSeen: boolean): GiveWay | Retire | undefined {
   const winners = others.filter((other) => other.hasLeader && yieldsTo(own, other));

@@ -1,12 +1,15 @@
 /** Asks the members of the settings and of the member list that have no Raft stream to this one whether they serve another cluster. */
+import { OTHER_CLUSTER } from "../../../../api/data-lost.ts";
 import { hasWrites } from "../../../datadir/timeline/recovery.ts";
-import { overlap, standingsAt } from "../../../recovery/standing.ts";
+import { standingsAt } from "../../../recovery/standing.ts";
 import { type PeerAsker, sourceAt } from "../../../recovery/survey.ts";
 import type { Replicator } from "../../../replication/replicator.ts";
 import type { ClusterKeeper } from "../../cluster/cluster-keeper.ts";
 import { type Own, replacementBy, strayingBeside, unlistedRivals } from "../decisions/whether-a-rival-serves.ts";
+import { isLeftToSiblings } from "../decisions/which-sibling-continues.ts";
 import { sourceOfRunning } from "../own-source.ts";
 import { ASK_MS, urlsAtAllSites } from "../survey.ts";
+import { standingOf } from "./siblings.ts";
 
 /** The pause between two rounds, in election timeouts. */
 const PAUSE_ELECTIONS = 2;
@@ -48,22 +51,20 @@ export class RivalCheck {
     if (config.isDrill || (this.#hasServed && !this.#own.hasLeader)) return;
     const members = machine.cluster.members();
     const absent = members.filter(({ id }) => id !== memberId && transport.activeSince(id) === undefined);
-    const recovery = this.#cluster.timeline.summary.history?.recovery;
-    const unlisted = unlistedRivals(urlsAtAllSites(config), members, recovery !== undefined);
+    const { history } = this.#cluster.timeline.summary;
+    const unlisted = unlistedRivals(urlsAtAllSites(config), members, history?.recovery !== undefined);
     const [standings, sources] = await Promise.all([
       standingsAt([...absent.flatMap(({ peerURLs }) => peerURLs), ...unlisted], ASK_MS.intact, this.#deps),
       Promise.all((members.length === 1 ? unlisted : []).map((url) => sourceAt(url, ASK_MS.intact, this.#deps))),
     ]);
     if (scope.hasEnded) return;
     const own = this.#own;
-    // Siblings that do not list each other have their own rule.
-    const rivals = standings.filter(
-      ({ url, timeline }) => !unlisted.includes(url) || !overlap(timeline.recovery.sources, recovery?.sources ?? []),
-    );
+    const standing = standingOf(config, history, replicator, members);
+    const rivals = standings.filter((other) => standing === undefined || !isLeftToSiblings(standing, other));
     const reason = [
       ...rivals.map((other) => replacementBy(own, other)),
       ...sources.map((other) => other && strayingBeside(own, other)),
     ].find((each) => each !== undefined);
-    if (reason !== undefined) await replicator.withdraw(reason);
+    if (reason !== undefined) await replicator.withdraw(reason, OTHER_CLUSTER);
   }
 }

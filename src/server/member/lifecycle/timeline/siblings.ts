@@ -6,6 +6,7 @@ import type { MemberRecord } from "../../../../../storage/stored-json.ts";
 import { ApiError } from "../../../../api/errors.ts";
 import { memberUrls } from "../../../../api/member-urls.ts";
 import { QuietLog } from "../../../../platform/logging/quiet-log.ts";
+import type { Config } from "../../../config/config.ts";
 import { MARKS, setMark } from "../../../datadir/files/markers.ts";
 import type { MemberData } from "../../../datadir/start/member-data.ts";
 import { hasWrites } from "../../../datadir/timeline/recovery.ts";
@@ -54,7 +55,7 @@ export class Siblings {
   async survey({ finding, data }: Inspection): Promise<Meeting | undefined> {
     if (!isFollowing(finding)) this.#following = undefined;
     const timeline = data && isNew(data) ? (data.timeline.history ?? data.timeline.candidate) : undefined;
-    const starting = data && this.#standingOf(timeline, data, data.ahead.cluster.members());
+    const starting = data && standingOf(this.#deps.config, timeline, data, data.ahead.cluster.members());
     const own = this.#following ?? (starting && { ...starting, hasRun: false, hasWrites: false });
     this.#describe = () => own;
     if (own === undefined) return undefined;
@@ -78,7 +79,7 @@ export class Siblings {
     const { history, candidate } = data.timeline;
     const own = data.isSuperseded
       ? undefined
-      : this.#standingOf(history ?? candidate, data, data.ahead.cluster.members());
+      : standingOf(this.#deps.config, history ?? candidate, data, data.ahead.cluster.members());
     this.#following = undefined;
     this.#describe = () => (own?.listed.length === 0 ? own : undefined);
     if (own !== undefined) this.#wasSeen ??= !isNew(data);
@@ -99,14 +100,15 @@ export class Siblings {
     const quietLog = new QuietLog(replicator.env, replicator.log);
     const describe = (): Standing | undefined => {
       const { history } = cluster.timeline.summary;
-      const own = this.#standingOf(history, replicator, replicator.machine.cluster.members());
+      const own = standingOf(config, history, replicator, replicator.machine.cluster.members());
       const { hasLeader = false } = sourceOfRunning(replicator, history);
       // A cluster without a leader takes no writes, and must not keep a sibling from serving.
       const isLiving = !replicator.withdrawn.aborted && (hasLeader || own?.listed.length === 0);
       return own && isLiving ? { ...own, hasLeader } : undefined;
     };
     const meet = async (): Promise<void> => {
-      const before = this.#standingOf(
+      const before = standingOf(
+        config,
         cluster.timeline.summary.history,
         replicator,
         replicator.machine.cluster.members(),
@@ -114,7 +116,7 @@ export class Siblings {
       if (before === undefined || replicator.withdrawn.aborted || this.#following !== undefined) return;
       const others = await this.#ask(before.known.filter((url) => !lists(before, [url])));
       // No write may be acknowledged between this look at the own state and the end of the service.
-      const own = this.#standingOf(before.timeline, replicator, replicator.machine.cluster.members());
+      const own = standingOf(config, before.timeline, replicator, replicator.machine.cluster.members());
       if (own === undefined || scope.hasEnded) return;
       const action = afterMeetingSiblings({ own, others }, this.#wasSeen !== false);
       if (action?.kind === "giveWay") {
@@ -146,25 +148,29 @@ export class Siblings {
   #ask(urls: readonly string[]): Promise<Answered[]> {
     return standingsAt(urls, ASK_MS.intact, this.#deps);
   }
+}
 
-  /** Of a member that has run, and has no leader. Undefined unless a recovery has begun the timeline. */
-  #standingOf(timeline: Timeline | undefined, state: State, members: readonly MemberRecord[]): Standing | undefined {
-    const { config } = this.#deps;
-    const recovery = timeline?.recovery;
-    if (timeline === undefined || recovery === undefined || config.isDrill) return undefined;
-    const { name, advertisePeerUrls: urls } = config;
-    return {
-      name,
-      urls,
-      timeline: { ...timeline, recovery },
-      known: [...new Set([...urlsAtAllSites(config), ...recovery.peers])].filter((url) => !urls.includes(url)),
-      listed: members.filter(({ id }) => id !== state.memberId).map(({ peerURLs }) => peerURLs),
-      hasRun: true,
-      hasLeader: false,
-      hasWrites: hasWrites(recovery, state.machine),
-      revision: state.machine.mvcc.currentRevision,
-    };
-  }
+/** Of a member that has run, and has no leader. Undefined unless a recovery has begun the timeline. */
+export function standingOf(
+  config: Config,
+  timeline: Timeline | undefined,
+  state: State,
+  members: readonly MemberRecord[],
+): Standing | undefined {
+  const recovery = timeline?.recovery;
+  if (timeline === undefined || recovery === undefined || config.isDrill) return undefined;
+  const { name, advertisePeerUrls: urls } = config;
+  return {
+    name,
+    urls,
+    timeline: { ...timeline, recovery },
+    known: [...new Set([...urlsAtAllSites(config), ...recovery.peers])].filter((url) => !urls.includes(url)),
+    listed: members.filter(({ id }) => id !== state.memberId).map(({ peerURLs }) => peerURLs),
+    hasRun: true,
+    hasLeader: false,
+    hasWrites: hasWrites(recovery, state.machine),
+    revision: state.machine.mvcc.currentRevision,
+  };
 }
 
 /** A member with --join asks for its place itself. Any other has no way to ask, so the leader adds it. */
