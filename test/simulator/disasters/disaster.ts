@@ -1,7 +1,7 @@
 /** Draws a cluster and what breaks it. The same seed means the same disaster for the simulator and for real processes. */
 import { majority } from "../../../raft/quorum.ts";
 import { Random } from "../random.ts";
-import { drawMistakes, type Mistake, replacesAllDisks } from "./mistakes.ts";
+import { drawMistakes, type Mistake } from "./mistakes.ts";
 
 const WEIGHTS = {
   sound: 3,
@@ -64,11 +64,8 @@ export function drawDisaster(seed: string): Disaster {
     if (!canBeJudged(faults)) continue;
     const left = faults.members.flatMap(({ name, condition }) => (condition === "lost" ? [] : name));
     const mistakes = drawMistakes(random, left, faults.archives);
-    const isForced = faults.members.some(({ condition }) => condition === "forced");
-    // No member would return with the later writes, which the flag has given up.
-    if (isForced && mistakes.some(replacesAllDisks)) continue;
     // The operator can choose a state from before the stale members stopped.
-    const chooses = mistakes.length > 0 || isForced;
+    const chooses = mistakes.length > 0 || faults.members.some(({ condition }) => condition === "forced");
     const isTooLate = faults.protection === "late" && chooses;
     return { ...faults, mistakes, protection: isTooLate ? "early" : faults.protection };
   }

@@ -83,9 +83,6 @@ function drawMistake(random: Random, names: readonly string[], hasArchive: boole
   }
 }
 
-export const replacesAllDisks = (mistake: Mistake): boolean =>
-  mistake.kind === "rollback" || (mistake.kind === "command" && mistake.emptiesDisks === true);
-
 export function namesOf(mistake: Mistake): string[] {
   if (mistake.kind !== "command") return [mistake.kind];
   return [`a command ${mannerOf(mistake)}`, ...(mistake.source ? [`restore of the ${mistake.source}`] : [])];
