@@ -32,12 +32,12 @@ export class Ledger {
     this.sources.set(source, new Set([...(this.sources.get(source) ?? []), ...writes]));
   }
 
-  /** The machines that share with this one a write from after the disaster, and before `write`. */
-  clusterOf(machine: string, write: Write): string[] {
-    const earlier = [...(this.sources.get(machine) ?? [])].filter(
-      (each) => each.at < write.at && !this.original.includes(each),
-    );
-    return [...this.sources].flatMap(([name, writes]) => (earlier.some((each) => writes.has(each)) ? name : []));
+  /** The time of the last write after the disaster, and before `write`, that both sources have. */
+  lastSharedAt(one: string, other: string, write: Write): number | undefined {
+    const times = [...(this.sources.get(one) ?? [])]
+      .filter((each) => each.at < write.at && !this.original.includes(each) && this.sources.get(other)?.has(each))
+      .map(({ at }) => at);
+    return times.length > 0 ? Math.max(...times) : undefined;
   }
 
   hasRecovered(source = FORCED_MEMBER): void {

@@ -55,6 +55,20 @@ test("a write that a source had may be lost only if a plan has named that source
     expect(() => verdict([stale], { losses: [{ ...named, ...change }] })).toThrow("no plan has named");
 });
 
+test("naming another machine covers only the write of a replica, and only if that machine was in its cluster then", () => {
+  const judging = (holder: string, losses: NamedLoss[]) => () => {
+    const ledger = ledgerWith(undefined);
+    const shared = { ...early, at: 3 };
+    ledger.has("m1", [shared]);
+    ledger.has(holder, [shared, { key: "last", number: 3, revision: 3, at: 6 }]);
+    const disaster = disasterOf({ m1: "sound", m2: "sound", m3: "sound", r1: "sound" });
+    return judgeState(disaster, { ledger, losses, hasChosen: true }, [current]);
+  };
+  expect(judging("r1", [named])()).toBe(0);
+  expect(judging("m3", [named])).toThrow("m3 had it, and no plan has named");
+  expect(judging("r1", [{ ...named, machine: "m1", at: 4 }, named])).toThrow("r1 had it, and no plan has named");
+});
+
 test("the question of heal is in time if the operator has chosen other data", () => {
   expect(verdict([stale], { losses: [{ ...named, command: "heal" }], hasChosen: true })).toBe(1);
   expect(() => verdict([stale], { hasChosen: true })).toThrow("no plan has named");

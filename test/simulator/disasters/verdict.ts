@@ -124,13 +124,24 @@ function judgeLoss({ members }: Disaster, { ledger, losses, hasChosen }: Story, 
   const isOwed = ledger.original.includes(write) && !hasChosen;
   // When `heal` asks, the cluster has already continued without the write. That is too late if the doctor has led there.
   const inTime = losses.filter(({ command, at }) => at >= write.at && !(isOwed && command === "heal"));
-  // The voters have a write too, even if no client has read it there before they stopped.
-  const mates = ledger.original.includes(write) ? [] : holders.flatMap((holder) => ledger.clusterOf(holder, write));
+  // The voters of a replica have its write too, even if no client has read it there before they stopped.
+  const replicas = members.filter(({ name, isReplica }) => isReplica && holders.includes(name));
+  const mates = replicas.flatMap(({ name }) => matesOf(name, write, { ledger, losses }));
   if (![...holders, ...mates].some((holder) => inTime.some((loss) => isAbout(loss, holder))))
     throw new Failure("durability", `${lost}, and no plan has named that`);
   const intact = [ARCHIVE, ...members.filter(isIntact).map(({ name }) => name)];
   if (isOwed && holders.some((holder) => intact.includes(holder)))
     throw new Failure("advice", `${lost}, and the first command that was printed did not keep it`);
+}
+
+/** The machines that were in the cluster of this one at the time of `write`. A command that has asked a question there has taken it out. */
+function matesOf(name: string, write: Write, { ledger, losses }: Omit<Story, "hasChosen">): string[] {
+  return [...ledger.sources.keys()].filter((other) => {
+    const sharedAt = ledger.lastSharedAt(name, other, write);
+    const hasLeft = ({ machine, at }: NamedLoss, since: number) =>
+      [name, other].includes(machine) && since < at && at < write.at;
+    return sharedAt !== undefined && !losses.some((loss) => hasLeft(loss, sharedAt));
+  });
 }
 
 /** A loss covers a source if it names that source. A command may also name the data directory of its own machine. */
