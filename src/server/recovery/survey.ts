@@ -142,9 +142,12 @@ export function sourcesInArchive(url: string, { tips, records }: Overview, confi
     const parent = first?.parent && timelineIdOf(first.parent.history);
     const timeline = { id: timelineIdOf(tip.history), origin: first?.event, parent };
     // A copy for staging claims to replace the same timelines as a recovery does.
-    const replaced = closed.filter(
-      (id) => (config && isSuccessor(records, tip.history, id, config)) || (first?.event === "forced" && parent === id),
-    );
+    const replaced = closed.filter((id) => config && isSuccessor(records, tip.history, id, config));
+    // Writes that a forced cluster lacks may keep its parent open. A parent that has run since has written a record.
+    const hasRunSince = records
+      .slice(records.indexOf(first))
+      .some((record) => record === undefined || timelineIdOf(record.history) === parent);
+    if (first?.event === "forced" && parent && (closed.includes(parent) || !hasRunSince)) replaced.push(parent);
     const isOwn = config && hasOwnPeerUrls(records, tip.history, config);
     sources.set({ kind: "archive", name: url, extent, timeline, hasOwnPeerUrls: isOwn, replaced }, tip.history);
   }

@@ -10,6 +10,7 @@ import {
 import type { Ownership } from "../../../src/server/archive/member/own-log.ts";
 import { openTimelines, type Tip } from "../../../src/server/archive/overview.ts";
 import { currentSuccessor } from "../../../src/server/archive/successor.ts";
+import { descentOf } from "../../../src/server/datadir/timeline/descent.ts";
 import { configOf } from "../../../src/tools/cli/data/member-config.ts";
 
 const config = configOf({});
@@ -183,6 +184,18 @@ test.each([
   const { place, abandoned, rivalWarning } = decide(situationOf(tips, [], { own }));
   expect(place.record).toMatchObject({ event: origin, replaces: [{ history: OTHER, index }] });
   expect([abandoned !== undefined, rivalWarning !== undefined]).toEqual([abandons, warns]);
+});
+
+test.each([
+  [[], [OWN]],
+  [[tipOf(OTHER, 5)], [OWN]],
+  [[tipOf(OTHER, 8)], [OTHER, OWN]],
+])("etcd's flag replaces the former timeline only as far as the member had it (%#)", (tips, open) => {
+  const own = { id: OWN, origin: "forced", since: "", descent: descentOf({ id: OTHER }, 5, false) } as const;
+  const decision = decide(situationOf(tips, [], { own }));
+  expect(decision.place.record?.replaces).toEqual([{ history: OTHER, index: 5 }]);
+  expect(openNames([...tips, tipOf(OWN, 9)], recordsAfter(decision))).toEqual(open);
+  expect(decision.rivalWarning !== undefined).toBe(open.length > 1);
 });
 
 describe("a race with staging leaves both timelines open, so that a restore asks for a choice", () => {

@@ -8,10 +8,12 @@ import type { Mistake } from "../mutants/mutant.ts";
 import { type Disaster, drawDisaster } from "./disaster.ts";
 import {
   disasterOf,
+  EMPTY_DISKS_AFTER_FORCED_START,
   FILE_ON_NEW_DISK,
   FORGOTTEN_FLAG,
   RESTORE_BESIDE_OLD_MAJORITY,
   RESTORE_ON_EACH_MACHINE,
+  ROLLBACK_AFTER_FORCED_START,
   ROLLBACK_BEHIND_ARCHIVE,
 } from "./scenarios.ts";
 
@@ -77,6 +79,8 @@ test.each<[string, Disaster]>([
     ),
   ],
   ["starts the old majority beside a restored member", RESTORE_BESIDE_OLD_MAJORITY],
+  ["restores the archive on empty disks after a forced start", EMPTY_DISKS_AFTER_FORCED_START],
+  ["rolls all disks back after a forced start", ROLLBACK_AFTER_FORCED_START],
 ])("the verdict holds if the operator %s", async (name, disaster) => {
   passing(await simulator.runDisaster(name, {}, disaster));
 });

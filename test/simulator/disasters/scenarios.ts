@@ -1,5 +1,6 @@
 /** Written disasters, for the simulator and for real processes. */
 import type { Condition, Disaster, Victim } from "./disaster.ts";
+import type { Mistake } from "./mistakes.ts";
 
 /** A member whose name begins with r is a replica. */
 export function disasterOf(
@@ -64,3 +65,14 @@ export const RESTORE_BESIDE_OLD_MAJORITY = disasterOf(STOPPED, {
   thinkMs: 8_000,
   mistakes: [{ kind: "command", command: "restore", machines: ["m1"], startOrder: ALL }],
 });
+
+/** m1 was forced without its archive, which has later writes. Then the disks that also had them are emptied or rolled back. */
+const afterForcedStart = (mistake: Mistake): Disaster =>
+  disasterOf({ ...STOPPED, m1: "forced" }, { archives: true, protection: "none", thinkMs: 5_000, mistakes: [mistake] });
+
+export const EMPTY_DISKS_AFTER_FORCED_START = afterForcedStart({
+  ...{ kind: "command", command: "restore", source: "archive" },
+  ...{ machines: ALL, startOrder: ALL, emptiesDisks: true },
+});
+
+export const ROLLBACK_AFTER_FORCED_START = afterForcedStart({ kind: "rollback", startOrder: ALL });

@@ -2,6 +2,7 @@
  * The machines of the judge in the simulator. A bad certificate is modelled by its effect: no call between that machine and another one
  * succeeds. The doctor is replaced by the function that chooses its step, and it names each member with a bad certificate or an unlisted address.
  */
+
 import { decode } from "../../../proto/codec.ts";
 import { DeleteRangeRequest, PutRequest, type PutResponse } from "../../../proto/generated/etcdserverpb.ts";
 import { KeyValue } from "../../../proto/generated/mvccpb.ts";
@@ -9,6 +10,7 @@ import { must } from "../../../raft/assert.ts";
 import { PATIENT } from "../../../src/api/call-limits.ts";
 import { ApiError } from "../../../src/api/errors.ts";
 import type { AskOnce } from "../../../src/platform/loss.ts";
+import { NoPointInTimeError } from "../../../src/server/archive/catalog.ts";
 import { type Config, parseConfig } from "../../../src/server/config/config.ts";
 import { ConfigError } from "../../../src/server/config/flag-values.ts";
 import { isDamage } from "../../../src/server/datadir/files/damaged-data.ts";
@@ -222,7 +224,8 @@ class SimulatedMachine implements Machine {
   #exits(error: unknown): void {
     this.#lastWords = String(error);
     this.#site.note(`a process on ${this.name} exits: ${error}`);
-    if (error instanceof ConfigError || error instanceof RestoreError || isDamage(error)) return;
+    if ([ConfigError, RestoreError, NoPointInTimeError].some((kind) => error instanceof kind) || isDamage(error))
+      return;
     this.#site.stage.fail("member", `${this.name}: ${textOf(error)}`);
   }
 

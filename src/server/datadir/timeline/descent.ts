@@ -26,15 +26,17 @@ export function descentText({ parent, replaces }: Descent): string {
 
 /**
  * For a cluster that continues with the data of a member, up to the entry `index`. In an archive, the new timeline replaces the former
- * one, unless that has later entries.
+ * one, unless that has later entries. If nobody was asked about such entries, the former timeline is only the parent.
  */
 export function descentOf(
   former: { readonly id: string; readonly descent?: string | undefined },
   index: number,
+  wasAsked = true,
 ): string {
   const parent = { history: former.id, index };
   // The former timeline may not have reached the archive yet.
-  return descentText({ parent, replaces: [parent, ...(parseDescent(former.descent)?.replaces ?? [])] });
+  const earlier = parseDescent(former.descent)?.replaces ?? [];
+  return descentText({ parent, replaces: wasAsked ? [parent, ...earlier] : earlier });
 }
 
 /** Returns undefined unless the value, which comes from a file or a peer, is such a text. */

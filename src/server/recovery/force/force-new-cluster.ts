@@ -68,7 +68,7 @@ export interface ForceOrder {
 }
 
 interface Order extends ForceOrder {
-  /** No operator has seen a plan, so the new cluster stops no other member, and keeps no replicas. */
+  /** No operator has seen a plan, so the new cluster stops no other member, keeps no replicas, and gives up no archived write. */
   readonly isFromFlag?: boolean;
 }
 
@@ -148,7 +148,8 @@ async function removeOthers(config: Config, deps: ForceDeps, opened: MemberData,
     removals.push({ type: ConfChangeType.ConfChangeRemoveNode, nodeId: NONE });
   const entries = entriesOf([...promotion, ...removals], term, end.index + 1);
   const hardState: HardState = { term, vote: memberId, commit: end.index + entries.length };
-  const drawn = drawTimeline(deps.env, "forced", former && descentOf(former, end.index));
+  const isFromFlag = order === undefined ? config.forceNewCluster : order.isFromFlag;
+  const drawn = drawTimeline(deps.env, "forced", former && descentOf(former, end.index, !isFromFlag));
   const timeline = supersedes ? { ...drawn, supersedes } : { ...drawn, ...ifInPlace(config, opened, cluster) };
   deps.log.warn(
     {

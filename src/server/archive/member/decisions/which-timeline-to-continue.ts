@@ -46,7 +46,7 @@ type MissingFact =
 
 export interface Decision {
   readonly place: Place;
-  /** A timeline that a forced cluster replaces although it lacks its last writes. */
+  /** The timeline from which a forced cluster comes, if the cluster lacks its last writes. */
   readonly abandoned: Tip | undefined;
   /** The warning is not certain during this wait, because the rival may be the cluster's own timeline. */
   readonly waitsForPeers: boolean;
@@ -141,13 +141,16 @@ function runningRecord(
 function firstRecord({ own, signature }: Situation, open: readonly Tip[]): Pick<Choice, "record" | "abandoned"> {
   const { id, origin, descent } = own;
   const record = { history: id, event: origin, ...signature, replaces: [], ...parseDescent(descent) };
-  const [former, ...others] = open.filter(({ history }) => timelineIdOf(history) === record.parent?.history);
-  if (origin !== "forced" || record.parent === undefined || former === undefined || others.length > 0)
-    return { record };
-  // The operator has declared the former cluster lost, so it is replaced with all that it has shipped.
+  if (origin !== "forced" || record.parent === undefined) return { record };
+  const formerId = record.parent.history;
+  const wasAsked = record.replaces.some(({ history }) => history === formerId);
+  const [former, ...others] = open.filter(({ history }) => timelineIdOf(history) === formerId);
+  if (former === undefined || others.length > 0)
+    return { record: wasAsked ? record : { ...record, replaces: [record.parent, ...record.replaces] } };
+  // An operator who was asked has given up all that the former cluster has shipped. After etcd's flag, later writes keep it open.
   const parent = { history: former.history, index: record.parent.index };
   const abandoned = former.last.index > parent.index ? former : undefined;
-  return { record: { ...record, parent, replaces: [endOfTimeline(former)] }, abandoned };
+  return { record: { ...record, parent, replaces: [wasAsked ? endOfTimeline(former) : parent] }, abandoned };
 }
 
 function rivalText(
