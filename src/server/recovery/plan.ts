@@ -246,11 +246,15 @@ function silentIn(members: readonly ListedMember[] = [], processes: readonly Sou
  * timelines of other clusters, so one of those counts only if the members have no data, or if theirs was replaced.
  */
 function sourcesOfNewestTimeline(holders: readonly Holder[]): Holder[] {
+  // Restored data has no timeline before its first start. Its cluster id then shows that no other source can speak for it.
+  const fitsNamed = (holder: Holder): boolean =>
+    holder.timeline === undefined &&
+    holders.some((other) => isMember(other) && other.timeline && isSameTimeline(holder, other));
   const newestOf = (candidates: readonly Holder[]): Holder | undefined =>
     candidates.toSorted(
       (a, b) =>
         Number(a.isSuperseded === true) - Number(b.isSuperseded === true) ||
-        Number(a.timeline === undefined) - Number(b.timeline === undefined) ||
+        Number(fitsNamed(a)) - Number(fitsNamed(b)) ||
         b.extent.revision - a.extent.revision,
     )[0];
   const member = newestOf(withoutReplaced(holders.filter(isMember)));

@@ -93,6 +93,19 @@ describe("the plan", () => {
     expect(choiceOf(damaged(1, 500), running(2, 450, restored), empty(3))).toBe("force-new-cluster m2");
   });
 
+  test("prefers restored data that has not started yet to a member of the former cluster", () => {
+    const restored = damaged(1, 2e9, { timeline: undefined, clusterId: "d", members: members.slice(0, 1) });
+    expect(choiceOf(restored, running(4, 34))).toBe("restore m1 --confirm-lost");
+  });
+
+  test("keeps a forced timeline beside its open parent, and names the parent", () => {
+    const plan = planRecovery([damaged(1, 7), empty(2), empty(3), archive(19), archive(2e9, "b", ["a"])]);
+    expect(plan).toMatchObject({
+      source: { name: "archive of b" },
+      rivals: [{ name: "m1" }, { name: "archive of a" }],
+    });
+  });
+
   test("does not stop a member whose files were deleted", () => {
     const last = running(1, 34, { kind: "withdrawn", hasLostFiles: true });
     expect(choiceOf(last, empty(2), running(3, 4))).toBe("force-new-cluster m3 --confirm-lost");
