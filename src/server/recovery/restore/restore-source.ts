@@ -79,7 +79,7 @@ export async function restoreSource(
   const isArchiveLeft = source !== "archive" && !settings.archive?.isReadOnly;
   const laterLosses = (revision: number): Loss[] => [
     ...laterWritesOf(peers, revision, "--confirm-lost"),
-    ...(isArchiveLeft ? [...laterWritesOf(archived, revision, "--skip-archived-writes"), ...unread] : []),
+    ...(isArchiveLeft ? [...archivedLosses(archived, revision), ...unread] : []),
   ];
   const create = async (config: Config): Promise<Made> => {
     const confirm = async (revision: number): Promise<void> => {
@@ -117,4 +117,14 @@ function laterWritesOf(sources: readonly Source[], revision: number, flag: strin
       text: `${sourceText(source)}, and the restored state only ${revision}. The new cluster will not have those later writes`,
       flag,
     }));
+}
+
+/** The restore closes all open timelines, and its source is from at most one of them. Their revisions cannot be compared. */
+function archivedLosses(open: readonly Source[], revision: number): Loss[] {
+  const flag = "--skip-archived-writes";
+  if (open.length <= 1) return laterWritesOf(open, revision, flag);
+  return open.map((source) => ({
+    text: `${sourceText(source)}, on one of ${open.length} open timelines. The new cluster may lack its writes`,
+    flag,
+  }));
 }
