@@ -1,6 +1,6 @@
 /** Asks the system for the file locks of other programs, and for the free space on a disk. */
 import type { StatsFs } from "node:fs";
-import { statfs } from "node:fs/promises";
+import { readFile, statfs } from "node:fs/promises";
 import { promisify } from "node:util";
 import { nativeModule } from "../native-module.ts";
 import { firstLocked, type LockedFile } from "./kernel-locks.ts";
@@ -22,9 +22,9 @@ export const nodeDiskUsage: DiskUsage = {
     const stats = await statfs(directory);
     // Some FUSE file systems report no size.
     if (stats.blocks === 0) return Number.POSITIVE_INFINITY;
-    // Root can still write when ext4 has no blocks left for other users.
-    const usesReserve = stats.bavail === 0 && stats.type === EXT4 && process.geteuid?.() === 0;
-    const blocks = usesReserve ? Math.max(0, stats.bfree - keptByExt4(stats)) : stats.bavail;
+    // ext4 reserves blocks for root, and does not count them as available.
+    const ofRoot = stats.type === EXT4 && (await isRootOfMachine()) ? stats.bfree - keptByExt4(stats) : 0;
+    const blocks = Math.max(stats.bavail, ofRoot);
     return blocks * (await blockBytes(directory, stats));
   },
 };
@@ -36,6 +36,13 @@ const USUAL_BLOCK_BYTES = 4_096;
 
 /** ext4 counts these blocks as free, but keeps them for its own metadata. */
 const keptByExt4 = ({ blocks }: StatsFs): number => Math.min(4_096, Math.ceil(blocks / 50));
+
+/** The root of a rootless container is another user to the file system. A system without user namespaces has no map. */
+async function isRootOfMachine(): Promise<boolean> {
+  if (process.geteuid?.() !== 0) return false;
+  const map = await readFile("/proc/self/uid_map", "latin1").catch(() => undefined);
+  return map === undefined || /^\s*0\s+0\s/m.test(map);
+}
 
 type Statvfs = (path: string, fields: number[]) => Promise<number>;
 let statvfs: Statvfs | undefined;

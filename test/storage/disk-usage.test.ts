@@ -1,5 +1,5 @@
 import { statfsSync } from "node:fs";
-import { statfs } from "node:fs/promises";
+import { readFile, statfs } from "node:fs/promises";
 import { expect, test, vi } from "vitest";
 import { nodeDiskUsage } from "../../storage/disk/disk-usage.ts";
 
@@ -17,12 +17,19 @@ test.runIf(process.platform === "linux").each([
   expect(await nodeDiskUsage.freeBytes(".")).toBe(100 * blockBytes);
 });
 
+const MACHINE = "         0          0 4294967295\n";
+const ROOTLESS = "         0       1000          1\n         1     100000      65536\n";
+
 test.each([
-  [0, 904 * 4_096],
-  [1_000, 0],
-])("on ext4 without blocks for other users, the user %d has %d free bytes", async (uid, bytes) => {
-  const full = { type: 0xef53, bsize: 4_096, blocks: 1_000_000, bfree: 5_000, bavail: 0 };
+  ["root", 0, MACHINE, 0, 904],
+  ["root, while other users have blocks too,", 0, MACHINE, 100, 904],
+  ["root, if nothing is reserved,", 0, MACHINE, 1_000, 1_000],
+  ["the root of a rootless container", 0, ROOTLESS, 100, 100],
+  ["another user", 1_000, MACHINE, 0, 0],
+])("on ext4, %s has the blocks that it can write", async (_, uid, map, bavail, blocks) => {
+  const full = { type: 0xef53, bsize: 4_096, blocks: 1_000_000, bfree: 5_000, bavail };
   vi.mocked(statfs).mockResolvedValueOnce({ ...statfsSync("."), ...full, frsize: 4_096 } as never);
+  if (uid === 0) vi.mocked(readFile).mockResolvedValueOnce(map);
   const spy = vi.spyOn(process, "geteuid").mockReturnValue(uid);
-  expect(await nodeDiskUsage.freeBytes(".").finally(() => spy.mockRestore())).toBe(bytes);
+  expect(await nodeDiskUsage.freeBytes(".").finally(() => spy.mockRestore())).toBe(blocks * 4_096);
 });
