@@ -58,7 +58,7 @@ export interface PeerRouteDeps {
   readonly service: Pick<ServiceCheck, "answer" | "testLinks" | "testReach">;
   readonly stalls: () => string;
   readonly onResigned: (leader: bigint, term: number) => void;
-  readonly capacity: () => CapacityAnswer;
+  readonly capacity: () => Promise<CapacityAnswer>;
   readonly receivedFiles: () => readonly ReceivedFile[];
   readonly donate: (to: bigint, neededIndex?: number) => Promise<Donation>;
   readonly copies: (path: string) => Promise<PeerHttpAnswer | undefined>;

@@ -2,7 +2,7 @@ import { majority } from "../../../../raft/quorum.ts";
 import { hexId } from "../../../api/ids.ts";
 import { count, optional, parseAs, shape, text } from "../../../platform/json-shape.ts";
 import type { Limits } from "../../config/limits.ts";
-import type { Outcome, Question } from "../../peer/question.ts";
+import { answerIn, type Outcome, type Question } from "../../peer/question.ts";
 import type { Replicator } from "../../replication/replicator.ts";
 import { StoreCapacity } from "./store-capacity.ts";
 
@@ -34,8 +34,8 @@ export interface DiskQuotaDeps extends Pick<Replicator, "env" | "scope" | "log" 
   readonly freeBytes: (() => Promise<number>) | undefined;
   readonly voters: () => readonly bigint[];
   readonly askCapacity: (id: bigint) => Promise<Outcome<CapacityAnswer>>;
-  /** Called repeatedly while this member is full, and these voters can continue without it. */
-  readonly onDispensable: (others: readonly bigint[]) => void;
+  /** Called repeatedly while the disk of this member is full, and these voters have room. */
+  readonly onFull: (withRoom: readonly bigint[]) => void;
   readonly onMeasured: () => void;
   readonly limits: Limits;
 }
@@ -44,48 +44,44 @@ export interface DiskQuotaDeps extends Pick<Replicator, "env" | "scope" | "log" 
 const MEASURE_STEP_BYTES = 4 << 20;
 /** Stores and logs of different members differ a little. A disk has room if this much more fits on it. */
 const ROOM_BYTES = 32 << 20;
-/** The answers of the other voters are kept up to date for this long after they were needed. */
-const ASKING_MS = 10_000;
 
 /**
- * The quota of the store: the configured one, or what fits on the disk if that is less.
+ * Knows how large the store can grow on this disk, and decides whether this disk may affect the cluster.
  *
- * The alarm NOSPACE stops the whole cluster. So a member is held to the size of its disk only if the cluster needs that member. If
- * a majority of the voters has room without it, the member is dispensable: it raises no alarm, and runs until its disk is full.
+ * The alarm NOSPACE and a compaction affect all members. So a disk causes them only if no majority of the voters has room, by their
+ * own word (`sharedBytes`). Any other member with a full disk hands over the leadership, and waits for room.
  */
 export class DiskQuota {
   readonly #deps: DiskQuotaDeps;
   readonly #configuredBytes: number;
   readonly #capacity = new StoreCapacity();
+  /** The capacities of the voters that have answered the latest question. Infinity for a voter that cannot say. */
+  readonly #answers = new Map<bigint, number>();
+  readonly #asking = new Map<bigint, Promise<void>>();
   #measuring: Promise<void> | undefined;
-  #asking: Promise<void> | undefined;
-  #measuredStoreBytes = 0;
-  #awaitsFirstMeasurement: boolean;
-  #asksUntil = Number.NEGATIVE_INFINITY;
-  #isDispensable = false;
+  #updatedStoreBytes = 0;
+  #sharedCapacity = Number.POSITIVE_INFINITY;
   #logged = { isLimited: false, isOverfull: false, hasFailed: false };
 
   constructor(deps: DiskQuotaDeps) {
     this.#deps = deps;
     this.#configuredBytes = deps.configuredBytes ?? Number.POSITIVE_INFINITY;
-    this.#awaitsFirstMeasurement = this.#isMeasured;
   }
 
-  /** The member reports this quota, and compacts and defragments to stay within it. Infinity: no limit. */
+  /** The configured quota, or what fits on this disk if that is less. The member reports it, and defragments to stay within it. */
   get bytes(): number {
     return Math.min(this.#configuredBytes, this.#capacity.bytes);
   }
 
-  /** The member refuses writes and raises the alarm at this size. */
-  get alarmBytes(): number {
-    return this.#isDispensable ? this.#configuredBytes : this.bytes;
+  /** The member compacts to stay below this size. At this size, it refuses writes and raises the alarm. Infinity: no limit. */
+  get sharedBytes(): number {
+    return Math.min(this.#configuredBytes, this.#sharedCapacity);
   }
 
   /** The member may clear its alarm below this size. */
   get disarmBytes(): number {
-    if (this.#awaitsFirstMeasurement) return 0;
     const { disarmShare } = this.#deps.limits;
-    const capacity = this.#isDispensable ? Number.POSITIVE_INFINITY : this.#capacity.bytes;
+    const capacity = this.#sharedCapacity;
     // A large store may never have had a tenth of its size as free space.
     return Math.min(this.#configuredBytes * disarmShare, Math.max(capacity * disarmShare, capacity - ROOM_BYTES));
   }
@@ -94,55 +90,63 @@ export class DiskQuota {
     return this.#capacity.bytes < this.#configuredBytes;
   }
 
-  answer(): CapacityAnswer {
+  /** Measures first, because the member that asks may share this disk, and fill it fast. */
+  async answer(): Promise<CapacityAnswer> {
+    if (this.#isMeasured) await this.#measure();
     const { bytes } = this.#capacity;
     return { member: hexId(this.#deps.memberId), ...(bytes <= Number.MAX_SAFE_INTEGER && { bytes }) };
   }
 
   start(): void {
     if (!this.#isMeasured) return;
-    void this.#update();
-    this.#deps.scope.every(this.#deps.limits.quotaCheckMs, () => void this.#update());
+    void this.update();
+    this.#deps.scope.every(this.#deps.limits.quotaCheckMs, () => void this.update());
   }
 
   /** Called after every applied entry. */
   applied(): void {
-    if (!this.#isMeasured || this.#measuring !== undefined) return;
-    if (this.#deps.storeBytes() >= this.#measuredStoreBytes + MEASURE_STEP_BYTES) void this.#update();
+    if (this.#isMeasured && this.#deps.storeBytes() >= this.#updatedStoreBytes + MEASURE_STEP_BYTES) void this.update();
   }
 
-  /** Called before the member concludes that it is full. Resolves when `alarmBytes` is up to date. */
-  async confirm(): Promise<void> {
+  /** Resolves when `sharedBytes` is up to date. Concurrent callers share each step. A slow voter delays no other step. */
+  async update(): Promise<void> {
+    const { scope, storeBytes, onMeasured } = this.#deps;
     if (!this.#isMeasured) return;
-    this.#asksUntil = this.#deps.env.now() + ASKING_MS;
-    await this.#update();
+    this.#updatedStoreBytes = storeBytes();
+    await this.#measure();
+    if (this.isLimitedByDisk) await Promise.all(this.#otherVoters.map((id) => this.#ask(id)));
+    else this.#answers.clear();
+    if (scope.hasEnded) return;
+    this.#giveWayIfFull();
+    onMeasured();
   }
 
   get #isMeasured(): boolean {
     return this.#deps.freeBytes !== undefined && this.#deps.configuredBytes !== undefined;
   }
 
-  /** Concurrent callers share each step. A slow peer does not delay the measurements. */
-  async #update(): Promise<void> {
-    const { env, scope, storeBytes, onMeasured } = this.#deps;
-    this.#measuring ??= this.#measure().finally(() => {
-      this.#measuring = undefined;
-    });
-    await this.#measuring;
-    const isShort = storeBytes() + ROOM_BYTES >= this.#capacity.bytes;
-    if (this.isLimitedByDisk && (isShort || env.now() < this.#asksUntil)) {
-      this.#asking ??= this.#askVoters().finally(() => {
-        this.#asking = undefined;
-      });
-      await this.#asking;
-    } else {
-      this.#isDispensable = false;
-      this.#logged.isOverfull = false;
-    }
-    if (!scope.hasEnded) onMeasured();
+  get #otherVoters(): bigint[] {
+    return this.#deps.voters().filter((id) => id !== this.#deps.memberId);
   }
 
-  async #measure(): Promise<void> {
+  /** The rule: the store may grow as long as it fits on this disk, or on the disks of a majority. Silence is not "full". */
+  #decide(): void {
+    const voters = this.#deps.voters();
+    const others = this.#otherVoters.map((id) => this.#answers.get(id) ?? Number.POSITIVE_INFINITY);
+    const ofMajority = others.sort((a, b) => b - a)[majority(voters.length) - 1] ?? 0;
+    const isVoter = voters.includes(this.#deps.memberId);
+    this.#sharedCapacity = isVoter ? Math.max(this.#capacity.bytes, ofMajority) : Number.POSITIVE_INFINITY;
+  }
+
+  #measure(): Promise<void> {
+    this.#measuring ??= this.#recordFreeBytes().finally(() => {
+      this.#measuring = undefined;
+      this.#decide();
+    });
+    return this.#measuring;
+  }
+
+  async #recordFreeBytes(): Promise<void> {
     const { env, scope, log, storeBytes, freeBytes } = this.#deps;
     const before = storeBytes();
     const free = await freeBytes?.().catch((error: unknown) => {
@@ -150,10 +154,8 @@ export class DiskQuota {
         log.warn({ error: String(error) }, "could not measure the free space of the disk");
       this.#logged.hasFailed = true;
     });
-    this.#awaitsFirstMeasurement = false;
-    this.#measuredStoreBytes = storeBytes();
     if (free === undefined || scope.hasEnded) return;
-    this.#capacity.record(env.now(), Math.min(before, this.#measuredStoreBytes), free);
+    this.#capacity.record(env.now(), Math.min(before, storeBytes()), free);
     if (this.isLimitedByDisk && !this.#logged.isLimited) {
       const fields = { "quota-bytes": this.bytes, "quota-backend-bytes": this.#configuredBytes, "free-bytes": free };
       log.info(fields, "the free space of the disk limits the quota");
@@ -161,30 +163,33 @@ export class DiskQuota {
     }
   }
 
-  async #askVoters(): Promise<void> {
-    const { scope, log, memberId, storeBytes, askCapacity, onDispensable } = this.#deps;
-    const voters = this.#deps.voters();
-    const others = voters.filter((id) => id !== memberId);
-    const outcomes = await Promise.all(others.map(askCapacity));
-    if (scope.hasEnded) return;
-    // The size of this store is compared, because a voter that lags has a smaller one for the moment.
-    const neededBytes = Math.max(storeBytes(), this.#capacity.bytes) + ROOM_BYTES;
-    const withRoom = others.filter((_, i) => hasRoomFor(neededBytes, outcomes[i]));
-    this.#isDispensable = withRoom.length >= majority(voters.length);
-    if (!this.#isDispensable || storeBytes() < this.#capacity.bytes) return;
-    if (!this.#logged.isOverfull) {
-      log.warn(
-        { "quota-bytes": this.bytes, "store-bytes": storeBytes(), advice: "free space on the disk, or enlarge it" },
-        "the disk is nearly full; the other members have room, so this member raises no alarm, and stops when it is full",
-      );
-    }
-    this.#logged.isOverfull = true;
-    onDispensable(withRoom);
+  #ask(id: bigint): Promise<void> {
+    const asking = this.#asking.get(id) ?? this.#recordAnswer(id).finally(() => this.#asking.delete(id));
+    this.#asking.set(id, asking);
+    return asking;
   }
-}
 
-/** A voter that runs but does not know the size of its disk continues with any store. */
-function hasRoomFor(bytes: number, outcome: Outcome<CapacityAnswer> | undefined): boolean {
-  if (outcome?.kind === "unsupported") return true;
-  return outcome?.kind === "answered" && (outcome.answer.bytes ?? Number.POSITIVE_INFINITY) >= bytes;
+  async #recordAnswer(id: bigint): Promise<void> {
+    const outcome = await this.#deps.askCapacity(id);
+    if (outcome.kind === "answered" || outcome.kind === "unsupported")
+      this.#answers.set(id, answerIn(outcome)?.bytes ?? Number.POSITIVE_INFINITY);
+    else this.#answers.delete(id);
+    this.#decide();
+  }
+
+  #giveWayIfFull(): void {
+    const { log, onFull } = this.#deps;
+    const storeBytes = this.#deps.storeBytes();
+    if (storeBytes + ROOM_BYTES < this.#capacity.bytes) this.#logged.isOverfull = false;
+    if (!this.isLimitedByDisk || storeBytes < this.#capacity.bytes) return;
+    if (!this.#logged.isOverfull && storeBytes + ROOM_BYTES <= this.#sharedCapacity) {
+      log.warn(
+        { "quota-bytes": this.bytes, "store-bytes": storeBytes, advice: "free space on the disk, or enlarge it" },
+        "the disk is nearly full; this member raises no alarm, because only a majority of the voters decides that",
+      );
+      this.#logged.isOverfull = true;
+    }
+    const withRoom = this.#otherVoters.filter((id) => (this.#answers.get(id) ?? 0) >= storeBytes + ROOM_BYTES);
+    if (withRoom.length > 0) onFull(withRoom);
+  }
 }

@@ -11,6 +11,7 @@ import {
   COMPACT_SHARE,
   CROWDED_SHARE,
   canHelp,
+  type Plan,
   planFor,
   QUOTAS,
   type QuotaName,
@@ -20,7 +21,7 @@ import {
 export interface HistoryLimitDeps extends Pick<Replicator, "env" | "scope" | "log"> {
   /** --auto-compaction-before-quota. */
   readonly isEnabled: boolean;
-  /** Infinity: no limit. The disk quota changes with the free space. */
+  /** Infinity: no limit. The disk quota changes with the free space of the voters: see DiskQuota.sharedBytes. */
   readonly quotaBytes: (quota: QuotaName) => number;
   readonly isLimitedByDisk: () => boolean;
   /** Called after every applied entry. */
@@ -288,9 +289,9 @@ export class HistoryLimit {
     );
   }
 
-  async #compactIfDue(survey: Survey, wantedBytes: number | undefined): Promise<void> {
-    const { log, mvcc, limits, isLeader, hasOwnAlarm, caughtUp, propose } = this.#deps;
-    const { quotas } = survey;
+  /** The plan of the quota that needs the larger compaction. */
+  #plan(survey: Survey, wantedBytes: number | undefined): Plan & { readonly name: QuotaName } {
+    const { limits, isLeader, hasOwnAlarm } = this.#deps;
     const situation = {
       isLeader: isLeader(),
       isUrgent: wantedBytes !== undefined || hasOwnAlarm(),
@@ -299,15 +300,24 @@ export class HistoryLimit {
     const planOf = (name: QuotaName) => planFor(name, this.#usage(survey, name, wantedBytes), survey.gains, situation);
     const plans = { disk: planOf("disk"), memory: planOf("memory") };
     this.#dueShares = byQuota((name) =>
-      Math.max(plans[name].dueShare, survey.used[name] / quotas[name] + GROWTH_SHARE),
+      Math.max(plans[name].dueShare, survey.used[name] / survey.quotas[name] + GROWTH_SHARE),
     );
     const name = (plans.memory.revision ?? 0) > (plans.disk.revision ?? 0) ? "memory" : "disk";
-    const { revision, isLeap } = plans[name];
-    if (revision === undefined || revision <= survey.compactRevision) return;
-    if (isLeap && !situation.isUrgent) await this.#patience.sleepOrThrow(LEAP_WAIT_MS);
+    return { ...plans[name], name };
+  }
+
+  async #compactIfDue(survey: Survey, wantedBytes: number | undefined): Promise<void> {
+    const { log, mvcc, hasOwnAlarm, caughtUp, propose } = this.#deps;
+    const { quotas } = survey;
+    const due = this.#plan(survey, wantedBytes);
+    if ((due.revision ?? 0) <= survey.compactRevision) return;
+    if (due.isLeap && wantedBytes === undefined && !hasOwnAlarm()) await this.#patience.sleepOrThrow(LEAP_WAIT_MS);
     // The entries that this member has not applied may contain a compaction.
     await caughtUp();
-    if (mvcc.compactRevision !== survey.compactRevision || !this.#compacts) return;
+    // A compaction cannot be undone, and a disk may have got room meanwhile.
+    const { name, revision = 0 } = this.#plan(survey, wantedBytes);
+    if (mvcc.compactRevision !== survey.compactRevision || revision <= survey.compactRevision || !this.#compacts)
+      return;
     const fields = {
       revision,
       "kept-revisions": mvcc.currentRevision - revision,

@@ -11,7 +11,7 @@ import type { MemoryQuota } from "./memory-quota.ts";
 import type { NospaceAlarm } from "./nospace-alarm.ts";
 
 export interface QuotaDeps extends Pick<Replicator, "env" | "scope" | "log" | "memberId"> {
-  readonly disk: Pick<DiskQuota, "alarmBytes" | "disarmBytes" | "isLimitedByDisk" | "confirm">;
+  readonly disk: Pick<DiskQuota, "sharedBytes" | "disarmBytes" | "isLimitedByDisk" | "update">;
   readonly alarm: NospaceAlarm;
   readonly memory: MemoryQuota;
   /** Size of the store. Includes applied changes that are not flushed. */
@@ -80,7 +80,7 @@ export class Quota {
   }
 
   get #quotaBytes(): number {
-    return this.#deps.disk.alarmBytes;
+    return this.#deps.disk.sharedBytes;
   }
 
   /** Whether a command of this cost may be proposed without a flush first. */
@@ -199,9 +199,11 @@ export class Quota {
     defragmenter.consider();
     if (!alarm.mayClearOwn || !hasRoom() || this.#deps.env.now() < this.#clearFrom) return;
     await caughtUp();
+    // A member that has just started knows neither its own disk nor those of the others.
+    await disk.update();
     if (!alarm.mayClearOwn || !hasRoom()) return;
     log.info(
-      { "local-member-id": hexId(memberId), "quota-bytes": disk.alarmBytes, "store-bytes": knownBytes() },
+      { "local-member-id": hexId(memberId), "quota-bytes": disk.sharedBytes, "store-bytes": knownBytes() },
       "the store has room again; clearing the alarm NOSPACE",
     );
     await alarm.clearOwn();
@@ -210,12 +212,12 @@ export class Quota {
   /** Step 1. */
   async #fitsFlushed(fits: () => boolean): Promise<boolean> {
     const { env, disk, flushed } = this.#deps;
-    if (disk.alarmBytes === Number.POSITIVE_INFINITY || env.now() < this.#fullUntil) return fits();
+    if (disk.sharedBytes === Number.POSITIVE_INFINITY || env.now() < this.#fullUntil) return fits();
     this.#flushing ??= flushed().finally(() => {
       this.#flushing = undefined;
     });
     await this.#flushing;
-    if (disk.isLimitedByDisk && !fits()) await disk.confirm();
+    if (disk.isLimitedByDisk && !fits()) await disk.update();
     if (fits()) return true;
     this.#fullUntil = env.now() + REMEASURE_MS;
     return false;
@@ -290,7 +292,7 @@ export class Quota {
       this.#clearFrom = this.#deps.env.now() + this.#deps.limits.quotaCheckMs;
       if (memory.hasRoom) {
         log.warn(
-          { ...member, "quota-bytes": disk.alarmBytes, "store-bytes": knownBytes(), ...historyLimit.explain("disk") },
+          { ...member, "quota-bytes": disk.sharedBytes, "store-bytes": knownBytes(), ...historyLimit.explain("disk") },
           "the store has reached its quota; raising the alarm NOSPACE",
         );
       } else

@@ -37,9 +37,6 @@ export interface UpkeepDeps {
   readonly onFatal: (error: unknown) => void;
 }
 
-/** A transfer of the leadership pauses the writes, so a failed one is not repeated at once. */
-const TRANSFER_PAUSE_MS = 30_000;
-
 /** Maintains the store: quotas, compaction, comparison with other members, and backups. */
 export class Upkeep implements Part {
   readonly corruptionAlarm: CorruptionAlarm;
@@ -56,7 +53,7 @@ export class Upkeep implements Part {
   readonly #compactor: Compactor;
   readonly #autoCompaction: AutoCompaction;
   #compactRevision: number;
-  #nextTransferAt = Number.NEGATIVE_INFINITY;
+  #transferTerm = 0;
 
   constructor(replicator: Replicator, deps: UpkeepDeps) {
     const { clock, heapBytes, nospaceNote, onFatal } = deps;
@@ -117,7 +114,7 @@ export class Upkeep implements Part {
       freeBytes: freeBytes && (async () => withRetiredSegments(await freeBytes(), replicator.backend.size())),
       voters: () => replicator.machine.confState.voters,
       askCapacity: (id) => ask(replicator, id, CAPACITY),
-      onDispensable: (others) => this.#leaveLeadershipTo(others, transferLeadership),
+      onFull: (withRoom) => this.#leaveLeadershipTo(withRoom, transferLeadership),
       onMeasured: () => {
         this.quota.observe();
         this.historyLimit.observe();
@@ -125,17 +122,15 @@ export class Upkeep implements Part {
     });
   }
 
-  /** A member whose disk will soon be full should not lead when it stops. */
+  /** A member whose disk will soon be full should not lead. A transfer pauses the writes, so a term has only one attempt. */
   #leaveLeadershipTo(others: readonly bigint[], transfer: UpkeepDeps["transferLeadership"]): void {
-    const { env, log, stalls, isLeader } = this.#replicator;
+    const { log, stalls, isLeader } = this.#replicator;
     stalls.troubled();
-    if (!isLeader || env.now() < this.#nextTransferAt) return;
-    const [successor] = this.#replicator
-      .status()
-      .progress.filter(({ id }) => others.includes(id))
-      .sort((a, b) => b.match - a.match);
-    if (successor === undefined) return;
-    this.#nextTransferAt = env.now() + TRANSFER_PAUSE_MS;
+    if (!isLeader) return;
+    const { term, progress } = this.#replicator.status();
+    const [successor] = progress.filter(({ id }) => others.includes(id)).sort((a, b) => b.match - a.match);
+    if (successor === undefined || term === this.#transferTerm) return;
+    this.#transferTerm = term;
     log.warn({ to: hexId(successor.id) }, "handing leadership over because the disk is nearly full");
     void transfer(successor.id);
   }
@@ -145,7 +140,7 @@ export class Upkeep implements Part {
     return new HistoryLimit({
       ...commonDeps(this.#replicator),
       isEnabled: config.compactsBeforeQuota,
-      quotaBytes: (quota) => (quota === "disk" ? this.disk.bytes : this.memory.quotaBytes),
+      quotaBytes: (quota) => (quota === "disk" ? this.disk.sharedBytes : this.memory.quotaBytes),
       isLimitedByDisk: () => this.disk.isLimitedByDisk,
       usedBytes: (quota) => (quota === "disk" ? knownBytes() : stateBytes()),
       droppedBytes: () => backend.droppedBytes,

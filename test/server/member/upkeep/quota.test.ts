@@ -49,6 +49,7 @@ let note: NospaceNote;
 let volume: number | Error | undefined;
 /** What the other voters answer about their disks. */
 let peers: (number | "unsupported" | "silent" | "unmeasured")[];
+let isVoter: boolean;
 let successors: readonly bigint[];
 let diskQuota: DiskQuota;
 let obstacle: "snapshot" | undefined;
@@ -94,9 +95,9 @@ function open(quotaBytes: number | undefined, autoDisarm?: boolean): Quota {
     configuredBytes: quotaBytes,
     storeBytes: () => disk,
     freeBytes: volume === undefined ? undefined : freeBytes,
-    voters: () => [ID, ...peers.map((_, i) => BigInt(i))],
+    voters: () => [...(isVoter ? [ID] : []), ...peers.map((_, i) => BigInt(i))],
     askCapacity: async (id) => answerOf(peers[Number(id)]),
-    onDispensable: (others) => {
+    onFull: (others) => {
       successors = others;
     },
     onMeasured: () => quota.observe(),
@@ -156,6 +157,7 @@ beforeEach(async () => {
   makeRoom = async () => false;
   volume = undefined;
   peers = [];
+  isVoter = true;
   successors = [];
   obstacle = undefined;
   hasSnapshot = false;
@@ -568,7 +570,7 @@ describe("a disk that is smaller than the quota", () => {
       resize(100 * MIB);
       open(QUOTA);
       await env.advance(60_000);
-      expect([diskQuota.bytes, diskQuota.answer(), alarmChanges()]).toEqual([QUOTA, { member: "5" }, []]);
+      expect([diskQuota.bytes, await diskQuota.answer(), alarmChanges()]).toEqual([QUOTA, { member: "5" }, []]);
       expect(warnings).toHaveLength(reported instanceof Error ? 1 : 0);
     },
   );
@@ -597,21 +599,48 @@ describe("a disk that is smaller than the quota", () => {
     expect([diskQuota.bytes, alarmChanges()]).toEqual([Number.POSITIVE_INFINITY, []]);
   });
 
-  test.each<[typeof peers, boolean]>([
-    [[QUOTA, QUOTA], false],
-    [["unsupported", "unmeasured"], false],
-    [[QUOTA, QUOTA, QUOTA, "silent"], false],
-    [[QUOTA], true],
-    [[QUOTA, "silent"], true],
-    [[QUOTA, 460 * MIB], true],
-  ])("with the other voters %j, the alarm is raised: %s", async (others, isRaised) => {
+  const FULL = 400 * MIB;
+
+  test.each<[typeof peers, boolean, bigint[]]>([
+    [[QUOTA, QUOTA], false, [0n, 1n]],
+    [["unsupported", "unmeasured"], false, [0n, 1n]],
+    [[QUOTA, "silent"], false, [0n]],
+    [["silent", "silent"], false, []],
+    [[QUOTA, QUOTA, "silent", FULL], false, [0n, 1n]],
+    [[QUOTA, 470 * MIB], false, [0n]],
+    [[QUOTA], true, [0n]],
+    [[QUOTA, FULL], true, [0n]],
+    [["silent", FULL], true, []],
+    [[QUOTA, QUOTA, FULL], true, [0n, 1n]],
+    [[QUOTA, "unsupported", FULL, FULL], true, [0n, 1n]],
+  ])("with the other voters %j, the alarm is raised: %s", async (others, isRaised, withRoom) => {
     peers = others;
     const quota = await openOn(512, 0);
     await growTo(460);
     expect([alarmChanges(), quota.hasRoom(1)]).toEqual([isRaised ? [RAISE] : [], !isRaised]);
-    expect(successors.length > 0).toBe(!isRaised);
+    expect(successors).toEqual(withRoom);
     expect(diskQuota.bytes).toBeLessThan(460 * MIB);
-    expect(warnings.filter((line) => line.includes("raises no alarm"))).toHaveLength(isRaised ? 0 : 1);
+  });
+
+  test("a full member that raises no alarm warns once", async () => {
+    peers = [QUOTA, QUOTA];
+    await openOn(512, 480);
+    await growTo(481);
+    expect(warnings).toEqual([expect.stringContaining("raises no alarm")]);
+  });
+
+  test("the store may grow to the size that fits on a majority", async () => {
+    peers = [QUOTA, 700 * MIB];
+    await openOn(512, 0);
+    expect(diskQuota.sharedBytes).toBe(700 * MIB);
+  });
+
+  test("the disk of a learner or a replica decides nothing", async () => {
+    peers = [FULL];
+    isVoter = false;
+    await openOn(512, 480);
+    await growTo(480);
+    expect([diskQuota.sharedBytes, alarmChanges()]).toEqual([QUOTA, []]);
   });
 
   test("a write that is too large for this disk alone raises no alarm", async () => {
@@ -621,15 +650,25 @@ describe("a disk that is smaller than the quota", () => {
     expect(alarmChanges()).toEqual([]);
   });
 
-  test("a full member has the alarm only while the cluster needs it", async () => {
+  test("a full member has the alarm only while no majority has room", async () => {
     peers = [QUOTA, QUOTA];
     await openOn(512, 480);
-    peers = [QUOTA, "silent"];
+    peers = [QUOTA, FULL];
     await growTo(480);
     expect(alarmChanges()).toEqual([RAISE]);
     peers = [QUOTA, QUOTA];
     await growTo(480);
     expect(alarmChanges()).toEqual([RAISE, DISARM]);
+  });
+
+  test("a member that restarts keeps its alarm while no majority has room", async () => {
+    peers = [QUOTA, FULL];
+    await openOn(512, 480);
+    scope.end();
+    scope = new Scope(env);
+    await openOn(512, 480);
+    await growTo(480);
+    expect(alarmChanges()).toEqual([RAISE]);
   });
 
   test("the configured quota raises the alarm, whatever the others have", async () => {
