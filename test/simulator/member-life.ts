@@ -321,6 +321,7 @@ export class Life implements Owner {
     const handlers = this.machine.program.clientServices(server, {
       env: this.#env,
       stopping,
+      heartbeatMs: config.heartbeatMs,
       electionMs: config.electionMs,
       requestTimeoutMs: requestTimeoutMs(config),
       maxTxnOps: config.maxTxnOps,

@@ -4,40 +4,37 @@ import { parseAddress } from "../../platform/network/address.ts";
 import type { Server } from "../member/server.ts";
 import type { ClientListener } from "./client-listener.ts";
 
-/** A balancer needs some seconds to notice that a member is not ready, so a client can come back. The pause before its next move doubles. */
-const PAUSE_MS = { first: 300, longest: 10_000 };
-/** So soon after a member got stuck, a balancer still accepts connections, even if all members are stuck. */
-const SAFE_MS = 1_000;
-
 interface Options {
   readonly env: Env;
   readonly stopping: AbortSignal;
+  readonly electionMs: number;
+  readonly requestTimeoutMs: number;
 }
 
 /**
  * While the member is stuck, the clients that have come through a balancer get a new connection for their next calls. Running calls and
- * streams go on.
+ * streams go on. The balancer may send a client back, so this is repeated after a pause that doubles.
  *
  * A balancer without a ready member refuses connections, and a client would then be worse off than on its old one. So unless a peer says
- * that it serves, the member moves only clients that connect again at once, and only within SAFE_MS.
+ * that it serves, the member moves clients only at the moment when it gets stuck, and only those that connect again at once.
  */
 export function moveBalancedClients(
   { service, state }: Pick<Server, "service" | "state">,
   clients: Pick<ClientListener, "renewConnections">,
-  { env, stopping }: Options,
+  { env, stopping, electionMs, requestTimeoutMs }: Options,
 ): void {
   let timer: Timer | undefined;
-  const renew = (stuckAt: number, pauseMs: number): void => {
+  const renew = (pauseMs: number, hasJustGotStuck = false): void => {
     timer?.cancel();
     const { absence } = service;
     if (!absence?.isStuck || stopping.aborted) return;
     const isBalanced = balancedIn({ state });
     if (absence.hasServingPeer) clients.renewConnections(isBalanced);
-    else if (env.now() - stuckAt <= SAFE_MS)
+    else if (hasJustGotStuck)
       clients.renewConnections((socket, first) => connectsAtOnce(first?.userAgent) && isBalanced(socket, first));
-    timer = env.setTimer(() => renew(stuckAt, Math.min(2 * pauseMs, PAUSE_MS.longest)), pauseMs);
+    timer = env.setTimer(() => renew(Math.min(2 * pauseMs, requestTimeoutMs)), pauseMs);
   };
-  service.onSendAway(() => renew(env.now(), PAUSE_MS.first));
+  service.onSendAway(() => renew(electionMs, true));
   stopping.addEventListener("abort", () => timer?.cancel());
 }
 

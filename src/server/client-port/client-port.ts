@@ -67,6 +67,7 @@ export function clientServers(
     env,
     observer,
     stopping,
+    heartbeatMs: config.heartbeatMs,
     electionMs: config.electionMs,
     requestTimeoutMs: requestMs,
     maxTxnOps: config.maxTxnOps,

@@ -1,5 +1,5 @@
 import { formatAddress } from "../../platform/network/address.ts";
-import type { Config } from "../config/config.ts";
+import { type Config, requestTimeoutMs } from "../config/config.ts";
 import type { ClientCounts } from "../member/cluster/reconnections.ts";
 import type { AttachedPorts } from "../member/lifecycle/host.ts";
 import type { Server } from "../member/server.ts";
@@ -89,7 +89,8 @@ export class MemberPorts {
     const { env, logger } = options;
     const statusAt = env.now() + USUAL_START_MS;
     server.service.onRefusal(() => clients.renewConnections(() => true));
-    moveBalancedClients(server, clients, { env, stopping });
+    const { electionMs } = config;
+    moveBalancedClients(server, clients, { env, stopping, electionMs, requestTimeoutMs: requestTimeoutMs(config) });
     let isStarting = true;
     const isReady = () => !isStarting && !this.#isStopping;
     const metricsReplaced = metrics.replace(metricsServers(config, server, isReady, options), ABSENT_GRACE_MS);

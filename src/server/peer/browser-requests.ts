@@ -2,7 +2,7 @@ import type { IncomingMessage } from "node:http";
 import { TLSSocket } from "node:tls";
 
 const ADDRESS_AS_HOST = /^(localhost|[\d.]+|\[[^\]]*\])(:\d+)?$/;
-/** Patroni reads the members with `Accept-Encoding: identity`, which a page can send too. These paths return no data of clients. */
+/** Some clients read the members with `Accept-Encoding: identity`, which a page can send too. These paths return no data of clients. */
 const PUBLIC_PATHS = ["/members", "/version"];
 
 /**

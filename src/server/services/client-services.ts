@@ -1,24 +1,21 @@
 import type { AnyHandler } from "../../api/rpc.ts";
 import { LARGEST_SHARES } from "../../platform/memory/shares.ts";
 import type { Server } from "../member/server.ts";
-import { guardAbsence } from "./absence-guard.ts";
-import { guardAccess } from "./access-guard.ts";
-import { guardAudit } from "./audit-guard.ts";
 import { authService } from "./auth.ts";
 import { clusterService } from "./cluster.ts";
 import { electionService } from "./election.ts";
-import { guardHandlers } from "./guard.ts";
+import { guardAccess } from "./guards/access-guard.ts";
+import { guardAdmission } from "./guards/admission.ts";
+import { guardAudit } from "./guards/audit-guard.ts";
+import { guardTxnSize } from "./guards/txn-guard.ts";
 import { healthService } from "./health.ts";
 import { kvService } from "./kv.ts";
 import { leaseService } from "./lease.ts";
 import { lockService } from "./lock.ts";
 import { maintenanceService } from "./maintenance.ts";
 import type { ServiceOptions } from "./options.ts";
-import { guardService } from "./service-guard.ts";
-import { guardTxnSize } from "./txn-guard.ts";
 import { withUsage } from "./usage/usage.ts";
 import { watchService } from "./watch.ts";
-import { guardWithdrawal } from "./withdrawal-guard.ts";
 
 /** All gRPC methods that a member serves. */
 export function clientServices(server: Server, options: ServiceOptions): readonly AnyHandler[] {
@@ -36,9 +33,9 @@ export function clientServices(server: Server, options: ServiceOptions): readonl
   ];
   const handlers = guardAccess(server, accounting ? withUsage(server, accounting, services) : services, shares);
   const guarded = guardTxnSize(
-    guardService(server, guardAbsence(server, options, guardHandlers(server, options, handlers))),
+    guardAdmission(server, options, handlers),
     shares.txnOperations,
     (call) => server.state.auth.isEnabled && server.access.nameOf(call) === "",
   );
-  return guardAudit(server, guardWithdrawal(server, guarded, handlers));
+  return guardAudit(server, guarded);
 }

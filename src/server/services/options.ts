@@ -11,8 +11,9 @@ export interface ServiceOptions {
   readonly accounting?: Accounting;
   /** Aborted when the member begins to stop. */
   readonly stopping: AbortSignal;
-  /** True until the member is ready. It serves few methods before that (guard.ts). */
+  /** True until the member is ready. It serves few methods before that (guards/methods.ts). */
   readonly isStarting?: () => boolean;
+  readonly heartbeatMs: number;
   readonly electionMs: number;
   readonly requestTimeoutMs: number;
   readonly maxTxnOps: number;

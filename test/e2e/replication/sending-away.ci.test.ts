@@ -34,6 +34,7 @@ function openRenewal(session: http2.ClientHttp2Session) {
     ":path": "/etcdserverpb.Lease/LeaseKeepAlive",
     "content-type": "application/grpc",
     "client-api-version": "3.5",
+    "grpc-timeout": "60S",
   });
   const status = once(stream.resume(), "response").then(([headers]) => headers["grpc-status"]);
   return { status, send: () => stream.write(Buffer.from([0, 0, 0, 0, 2, 8, 1])) };
@@ -199,9 +200,7 @@ async function relayedCluster(): Promise<{ cluster: Cluster; relays: Relay[] }> 
 test("W-15: a watch with the endpoints of all members learns that they have lost each other", async () => {
   const { cluster, relays } = await relayedCluster();
   await cluster.client(await cluster.leader()).put("key", "before");
-  // With two endpoints for each member, the client needs as long to come back as in a cluster of six.
-  const endpoints = cluster.members.flatMap(({ endpoint, clientPort }) => [endpoint, `localhost:${clientPort}`]);
-  const watch = new EtcdctlSession(endpoints, "watch", "key", "--rev=1");
+  const watch = new EtcdctlSession(cluster.endpoints, "watch", "key", "--rev=1");
   onTestFinished(async () => void (await watch.stop()));
   await watch.until("before");
   for (const relay of relays) relay.isCut = () => true;

@@ -33,9 +33,9 @@ test("a client at a Unix socket has no other member", () => {
 });
 
 test.each([
-  ["Go", "serve", "grpc-go/1.83.2", [0, 300, 900, 2_100, 4_500, 9_300, 18_900]],
-  ["Python", "serve", "grpc-python/1.86.1", [0, 300, 900, 2_100, 4_500, 9_300, 18_900]],
-  ["Go", "are silent", "grpc-go/1.83.2", [0, 300, 900]],
+  ["Go", "serve", "grpc-go/1.83.2", [0, 1_000, 3_000, 7_000, 14_000]],
+  ["Python", "serve", "grpc-python/1.86.1", [0, 1_000, 3_000, 7_000, 14_000]],
+  ["Go", "are silent", "grpc-go/1.83.2", [0]],
   ["Python", "are silent", "grpc-python/1.86.1", []],
 ])("when a client for %s gets a new connection while the peers %s", async (_name, peers, userAgent, expected) => {
   const env = new FakeEnv();
@@ -48,7 +48,11 @@ test.each([
   const onSendAway = vi.fn();
   const service = { absence: { isStuck: true, hasServingPeer: peers === "serve" }, onSendAway };
   const server = { service, state: { cluster: { members: () => [] } } } as unknown as Server;
-  moveBalancedClients(server, { renewConnections }, { env, stopping: new AbortController().signal });
+  moveBalancedClients(
+    server,
+    { renewConnections },
+    { env, stopping: new AbortController().signal, electionMs: 1_000, requestTimeoutMs: 7_000 },
+  );
   onSendAway.mock.lastCall?.[0]();
   await env.advance(20_000);
   service.absence.isStuck = false;

@@ -8,7 +8,7 @@ import type {
 import { errors, stoppedBeforeStart } from "../../../src/api/errors.ts";
 import type { AnyHandler } from "../../../src/api/rpc.ts";
 import type { Timer } from "../../../src/platform/env.ts";
-import { LeaderGuard } from "../../../src/server/services/leader-guard.ts";
+import { LeaderGuard } from "../../../src/server/services/guards/leader-guard.ts";
 import { leaseService } from "../../../src/server/services/lease.ts";
 import { watchService } from "../../../src/server/services/watch.ts";
 import { FakeEnv } from "../../support/fake-env.ts";
@@ -199,7 +199,7 @@ describe("W-15 hasleader: unary calls", () => {
 
   function call(metadata = REQUIRED, signal?: AbortSignal, handle = (): unknown => outcomes.push("handled")): void {
     const callContext = context(metadata, signal);
-    if (guard.mustWait(callContext)) guard.wait(callContext, reply, handle);
+    if (guard.isMissedBy(callContext)) guard.wait(callContext, reply, handle);
     else handle();
   }
 
@@ -226,14 +226,13 @@ describe("W-15 hasleader: unary calls", () => {
     expect(env.timers.size).toBe(0);
   });
 
-  test("fail after three election timeouts, and at once if there has been no leader for that long", async () => {
+  test("fail after three election timeouts, and the leader is then overdue", async () => {
     fake.leaderIs(0n);
     call();
     await env.advance(TIMEOUT_MS - 1);
-    expect(outcomes).toEqual([]);
+    expect([outcomes, guard.isOverdue]).toEqual([[], false]);
     await env.advance(1);
-    expect(outcomes).toEqual([errors.noLeader]);
-    expect(() => call()).toThrow(errors.noLeader);
+    expect([outcomes, guard.isOverdue]).toEqual([[errors.noLeader], true]);
   });
 
   test("fail when the member stops", () => {

@@ -7,7 +7,7 @@ import { errors } from "../../../src/api/errors.ts";
 import { type AnyHandler, IGNORE_REQUESTS, type Rpc, stream, unary } from "../../../src/api/rpc.ts";
 import { QUORATE_VERSION } from "../../../src/platform/version.ts";
 import { clusterService } from "../../../src/server/services/cluster.ts";
-import { guardHandlers } from "../../../src/server/services/guard.ts";
+import { guardAdmission } from "../../../src/server/services/guards/admission.ts";
 import { healthService } from "../../../src/server/services/health.ts";
 import { maintenanceService } from "../../../src/server/services/maintenance.ts";
 import { FakeEnv } from "../../support/fake-env.ts";
@@ -220,7 +220,7 @@ describe("the checks before every handler (G-12)", () => {
   let guarded: AnyHandler[];
   beforeEach(() => {
     reached.length = 0;
-    guarded = guardHandlers(fake.server, serviceOptions({ env }), handlers);
+    guarded = guardAdmission(fake.server, serviceOptions({ env }), handlers);
   });
 
   it("accept ordinary calls", async () => {

@@ -3,8 +3,8 @@ import { AlarmRequest, AlarmRequestAlarmAction } from "../../../proto/generated/
 import { rpcs } from "../../../proto/generated/services.ts";
 import { errors } from "../../../src/api/errors.ts";
 import type { Server } from "../../../src/server/member/server.ts";
-import { guardAccess } from "../../../src/server/services/access-guard.ts";
-import { accessTo } from "../../../src/server/services/method-access.ts";
+import { guardAccess } from "../../../src/server/services/guards/access-guard.ts";
+import { accessTo } from "../../../src/server/services/guards/method-access.ts";
 import { watchService } from "../../../src/server/services/watch.ts";
 import { type Access, AS_ANY_USER, AS_ROOT } from "../../../src/server/state/auth/access.ts";
 import { noUsers } from "./no-users.ts";

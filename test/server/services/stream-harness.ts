@@ -87,6 +87,7 @@ export function serviceOptions(changes: Partial<ServiceOptions> = {}): ServiceOp
   return {
     env: new FakeEnv(),
     stopping: new AbortController().signal,
+    heartbeatMs: 100,
     electionMs: 1_000,
     requestTimeoutMs: 7_000,
     maxTxnOps: 128,

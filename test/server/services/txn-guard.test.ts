@@ -7,7 +7,7 @@ import { unary } from "../../../src/api/rpc.ts";
 import { txnTooLarge } from "../../../src/api/txn-size.ts";
 import { messageOf } from "../../../src/server/client-port/json/json-to-message.ts";
 import { decodeRequest } from "../../../src/server/client-port/rpc/call-rules.ts";
-import { guardTxnSize } from "../../../src/server/services/txn-guard.ts";
+import { guardTxnSize } from "../../../src/server/services/guards/txn-guard.ts";
 import { op } from "../state/harness.ts";
 import { invoke } from "./fake-server.ts";
 

@@ -129,7 +129,7 @@ describe("quorate import", () => {
     // Neither command has a user, so etcd has refused both.
     expect(out).toContain("new: revision 2, 1 key, 0 leases;");
     expect(err).toContain("authentication is enabled: clients need the users and passwords of the old cluster");
-    expect(err).toContain("Patroni 4.1.0 and older: the member list will need a login");
+    expect(err).toContain("before they log in: the member list will need a login");
   });
 });
 

@@ -23,7 +23,15 @@ import { JsonTextError } from "./json-text.ts";
 import { messageOf } from "./json-to-message.ts";
 import { PacedBody } from "./paced-body.ts";
 import { type RequestLimits, RequestReader } from "./request-reader.ts";
-import { errorHeaders, errorText, type Headers, OK_HEADERS, respond, statusOf } from "./response-text.ts";
+import {
+  breaksConnection,
+  errorHeaders,
+  errorText,
+  type Headers,
+  OK_HEADERS,
+  respond,
+  statusOf,
+} from "./response-text.ts";
 import { JsonStreamCall } from "./stream-call.ts";
 import { UnaryResponse } from "./unary-response.ts";
 
@@ -33,7 +41,7 @@ export interface GatewayOptions extends RequestLimits {
   readonly auditLog?: AuditOutput | undefined;
   /** The handlers of the gRPC methods. */
   readonly handlers: readonly AnyHandler[];
-  readonly server: Pick<Server, "state" | "versions" | "service"> | undefined;
+  readonly server: Pick<Server, "state" | "versions"> | undefined;
   readonly unread: UnreadResponses;
   readonly streamShare: StreamShare;
   readonly areCertificatesUsers: boolean;
@@ -66,9 +74,6 @@ export class Gateway {
 
   /** Answers every request. Rejects only if the connection fails. */
   async serve(exchange: Exchange, cors: Headers): Promise<void> {
-    // Patroni goes on to another member after a broken connection. Up to version 4.1.0, an error makes it demote its database.
-    if (this.#options.server?.service.refusal !== undefined && exchange.header("user-agent")?.startsWith("Patroni/"))
-      return exchange.disconnect();
     let context: GatewayContext | undefined;
     let cost = 0;
     try {
@@ -81,6 +86,7 @@ export class Gateway {
         await this.#unary(handler, exchange, body, context, cors).finally(() => body.close());
       } else await this.#stream(handler, exchange, context, cors);
     } catch (thrown) {
+      if (breaksConnection(thrown)) return exchange.disconnect();
       const error = this.#errorOf(thrown, exchange);
       // As in etcd, this error is plain text.
       const [headers, text] =

@@ -32,13 +32,16 @@ export const OK_HEADERS: Headers = {
   "grpc-metadata-content-type": "application/grpc",
 };
 
-export function errorHeaders(error: ApiError): Headers {
-  const { code, message } = error;
+/**
+ * A member that cannot serve for hours answers a refused call as an etcd that has stopped. Clients go on to another member after a
+ * broken connection, but most pass an error on to their program.
+ */
+export const breaksConnection = (error: unknown): boolean => error instanceof CannotServe;
+
+export function errorHeaders({ code, message }: ApiError): Headers {
   return {
     "content-type": "application/json",
     ...(code === Code.Unauthenticated && { "www-authenticate": message }),
-    // A balancer chooses another member only for a new connection.
-    ...(error instanceof CannotServe && { connection: "close" }),
   };
 }
 
@@ -46,7 +49,7 @@ export function statusOf({ code }: ApiError): number {
   return HTTP_STATUS[code] ?? 500;
 }
 
-/** Clients of etcd 3.5, such as Patroni up to 4.1.0, tell errors apart by fields that later versions lack. */
+/** Clients of etcd 3.5 tell errors apart by fields that later versions lack. */
 const hasOldFields = (version: string): boolean => compareVersions(version, "3.6") < 0;
 
 /** `version` is the version of etcd that the member reports. */

@@ -8,7 +8,7 @@ import type { Exchange } from "./exchange.ts";
 import type { GatewayContext } from "./gateway-context.ts";
 import type { Message } from "./json-fields.ts";
 import { JsonParts } from "./message-to-json.ts";
-import { errorHeaders, errorLine, type Headers, OK_HEADERS, statusOf } from "./response-text.ts";
+import { breaksConnection, errorHeaders, errorLine, type Headers, OK_HEADERS, statusOf } from "./response-text.ts";
 import { UnreadText } from "./unread-text.ts";
 
 /** The server stops reading requests while more responses than this wait for the client. */
@@ -120,10 +120,10 @@ export class JsonStreamCall implements ResponseStream<unknown> {
     this.#isOver = true;
     this.#wakeReader();
     const { errorOf, exchange, version } = this.#options;
-    // A stopping etcd closes the connection. Patroni then repeats its renewal elsewhere, but takes an error line for a lost lease.
-    const isStoppedEarly = error === errors.stopped && !this.#hasBegun;
+    // A stopping etcd closes the connection. Clients then repeat a renewal elsewhere, but some take an error line for a lost lease.
+    const isRefused = !this.#hasBegun && (error === errors.stopped || breaksConnection(error));
     // No error can follow half a line.
-    if (this.#unfinished !== undefined || isStoppedEarly) {
+    if (this.#unfinished !== undefined || isRefused) {
       if (!exchange.signal.aborted) exchange.disconnect();
     } else if (error === undefined) this.#begin(200, {});
     else {

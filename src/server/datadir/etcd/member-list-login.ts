@@ -3,5 +3,4 @@
  * patch release, so the commands say this whenever authentication is enabled.
  */
 export const CLIENTS_WITHOUT_LOGIN =
-  "clients that list the members before they log in, such as Patroni 4.1.0 and older: the member list will need a login, so " +
-  "upgrade these clients first";
+  "clients that list the members before they log in: the member list will need a login, so upgrade these clients first";

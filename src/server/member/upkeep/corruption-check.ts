@@ -79,7 +79,7 @@ interface Comparison {
  *   for all members (NONE, as in etcd). An example is a cluster of three with one member down, whose other two members differ.
  * - Replicas are compared, but do not count for that majority.
  *
- * The alarm CORRUPT stops all writes, unless it names a replica. The member that it names also refuses reads (guard.ts).
+ * The alarm CORRUPT stops all writes, unless it names a replica. The member that it names also refuses reads (admission.ts).
  */
 export class CorruptionCheck {
   readonly #deps: CorruptionCheckDeps;

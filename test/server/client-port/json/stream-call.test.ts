@@ -2,7 +2,7 @@ import { Readable } from "node:stream";
 import { expect, test } from "vitest";
 import { LeaseKeepAliveResponse } from "../../../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../../../proto/generated/services.ts";
-import { errors } from "../../../../src/api/errors.ts";
+import { CannotServe, errors } from "../../../../src/api/errors.ts";
 import { IGNORE_REQUESTS, type ResponseStream, stream } from "../../../../src/api/rpc.ts";
 import { createNodeEnv } from "../../../../src/platform/node-env.ts";
 import { Gateway } from "../../../../src/server/client-port/json/gateway.ts";
@@ -53,8 +53,13 @@ async function received(act: (responses: ResponseStream<LeaseKeepAliveResponse>)
   return sent;
 }
 
-test("a stream that a stop ends before its first response gets no answer, so that Patroni repeats its renewal", async () => {
+test("a stream that a stop ends before its first response gets no answer, so that its client repeats its renewal", async () => {
   expect(await received((responses) => responses.end(errors.stopped))).toEqual(["disconnected"]);
+});
+
+test("so does a stream that a member refuses after its withdrawal", async () => {
+  const refusal = new CannotServe(errors.noLeader.code, errors.noLeader.message);
+  expect(await received((responses) => responses.end(refusal))).toEqual(["disconnected"]);
 });
 
 test("a stream that a stop ends after a response gets the error", async () => {

@@ -86,6 +86,7 @@ export class Member {
     });
     const handlers = clientServices(this.#server(fake.server, env), {
       env,
+      heartbeatMs: 100,
       electionMs: 1_000,
       progressNotifyMs: 600_000,
       minTtlSeconds: 2,

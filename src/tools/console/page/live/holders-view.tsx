@@ -85,7 +85,7 @@ export function LocksView() {
   const request = useListRequest();
   const empty = request.text
     ? "No lock or election matches."
-    : "No lock is held, and no election has a candidate. Leader keys with fixed names, such as Patroni's, are under Leases.";
+    : "No lock is held, and no election has a candidate. Leader keys with fixed names are under Leases.";
   const table = {
     label: "Locks and elections",
     columns: LOCK_COLUMNS,

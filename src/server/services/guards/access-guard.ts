@@ -1,9 +1,9 @@
-import type { AnyHandler, CallContext, Reply } from "../../api/rpc.ts";
-import { LARGEST_SHARES } from "../../platform/memory/shares.ts";
-import type { Server } from "../member/server.ts";
+import type { AnyHandler, CallContext, Reply } from "../../../api/rpc.ts";
+import { LARGEST_SHARES } from "../../../platform/memory/shares.ts";
+import type { Server } from "../../member/server.ts";
+import { refuseStream } from "../stream-call.ts";
 import { HeldRequests } from "./held-requests.ts";
 import { accessTo } from "./method-access.ts";
-import { refuseStream } from "./stream-call.ts";
 
 /**
  * Checks whether the caller may use the method, before its handler gets the call. A call with the token of a recent login

@@ -1,8 +1,8 @@
-import type { TxnRequest } from "../../../proto/generated/etcdserverpb.ts";
-import { rpcs } from "../../../proto/generated/services.ts";
-import { errors } from "../../api/errors.ts";
-import type { AnyHandler, CallContext, UnaryHandler } from "../../api/rpc.ts";
-import { txnSize, txnTooLarge } from "../../api/txn-size.ts";
+import type { TxnRequest } from "../../../../proto/generated/etcdserverpb.ts";
+import { rpcs } from "../../../../proto/generated/services.ts";
+import { errors } from "../../../api/errors.ts";
+import type { AnyHandler, CallContext, UnaryHandler } from "../../../api/rpc.ts";
+import { txnSize, txnTooLarge } from "../../../api/txn-size.ts";
 
 /** The limits on the number of requests are enough for transactions up to this size, so large ones cannot lock them out. */
 const SMALL_SIZE = 8;

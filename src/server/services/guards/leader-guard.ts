@@ -1,9 +1,9 @@
-import { errors, stoppedBeforeStart } from "../../api/errors.ts";
-import type { CallContext, Reply, RequestReceiver, ResponseStream } from "../../api/rpc.ts";
-import type { Env, Timer } from "../../platform/env.ts";
-import type { Server } from "../member/server.ts";
-import type { ServiceOptions } from "./options.ts";
-import { StreamLife } from "./stream-call.ts";
+import { errors, stoppedBeforeStart } from "../../../api/errors.ts";
+import type { CallContext, Reply, RequestReceiver, ResponseStream } from "../../../api/rpc.ts";
+import type { Env, Timer } from "../../../platform/env.ts";
+import type { Server } from "../../member/server.ts";
+import type { ServiceOptions } from "../options.ts";
+import { StreamLife } from "../stream-call.ts";
 
 /** How long a call that requires a leader tolerates that there is none, in election timeouts (W-15). */
 const TIMEOUT_ELECTIONS = 3;
@@ -68,22 +68,20 @@ export class LeaderGuard {
     });
   }
 
-  /** Whether a unary call has to wait for a leader. Throws if it must not wait. */
-  mustWait(context: CallContext): boolean {
-    if (this.#leaderlessSince === undefined || !requiresLeader(context)) return false;
-    if (this.#stopping.aborted) throw stoppedBeforeStart;
-    if (this.isOverdue(context)) throw errors.noLeader;
-    return true;
+  /** Whether the call requires a leader, and there is none. */
+  isMissedBy(context: CallContext): boolean {
+    return this.#leaderlessSince !== undefined && requiresLeader(context);
   }
 
-  /** Whether the call requires a leader, and there has been none for so long that the client should try another member. */
-  isOverdue(context: CallContext): boolean {
+  /** Whether there has been no leader for so long that clients should try another member. A member that stops says that instead. */
+  get isOverdue(): boolean {
     const since = this.#leaderlessSince;
-    return since !== undefined && requiresLeader(context) && this.#env.now() - since >= this.#timeoutMs;
+    return since !== undefined && !this.#stopping.aborted && this.#env.now() - since >= this.#timeoutMs;
   }
 
   /** Calls `start` when a leader is known, unless the client gives up before. `reply` gets what `start` throws. */
   wait(context: CallContext, reply: Reply<unknown>, start: () => void): void {
+    if (this.#stopping.aborted) throw stoppedBeforeStart;
     let isStarted = false;
     const call = this.#add({
       openedAt: this.#env.now(),

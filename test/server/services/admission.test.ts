@@ -1,14 +1,13 @@
 import { beforeEach, describe, expect, test } from "vitest";
-import { RangeRequest, type WatchRequest, type WatchResponse } from "../../../proto/generated/etcdserverpb.ts";
+import { RangeRequest } from "../../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../../proto/generated/services.ts";
-import type { Intake } from "../../../src/api/caller.ts";
 import { errors, SentAway, stoppedBeforeStart } from "../../../src/api/errors.ts";
 import { type AnyHandler, type CallContext, IGNORE_REQUESTS, type Rpc, stream, unary } from "../../../src/api/rpc.ts";
 import type { Server } from "../../../src/server/member/server.ts";
 import type { Absence } from "../../../src/server/member/service/service-check.ts";
-import { guardAbsence } from "../../../src/server/services/absence-guard.ts";
+import { guardAdmission } from "../../../src/server/services/guards/admission.ts";
 import { watchService } from "../../../src/server/services/watch.ts";
-import { invoke } from "./fake-server.ts";
+import { FakeServer, invoke, MEMBER_ID } from "./fake-server.ts";
 import { context, createFakeMember, createWatch, FakeCall, type FakeMember, openWatch } from "./stream-harness.ts";
 
 const GO = { "client-api-version": "3.7", "user-agent": "grpc-go/1.83.2" };
@@ -16,9 +15,12 @@ const LIBRARY = { "quorate-reads-refusals": "true" };
 const JETCD = { "user-agent": "grpc-java-netty/1.82.0" };
 const PROXY = { "user-agent": "grpc-go/1.83.2" };
 const PYTHON = { "user-agent": "grpc-python/1.86.1 grpc-c/59.0.0 (linux; chttp2)" };
+const REQUIRED = { hasleader: "true" };
 const refusal = new SentAway(errors.noLeader.code, errors.noLeader.message);
 
 let member: FakeMember;
+let fake: FakeServer;
+let handled: number;
 let handlers: AnyHandler[];
 const service: { absence: Absence | undefined } = { absence: undefined };
 const access = { lacksLogin: (call: CallContext) => call.metadata("token") === "recent" };
@@ -29,8 +31,10 @@ function getStuck(changes: Partial<Absence> = {}): void {
   for (const listener of [...listeners]) listener(refusal);
 }
 
-beforeEach(() => {
+beforeEach(async () => {
   member = createFakeMember();
+  fake = await FakeServer.open();
+  handled = 0;
   service.absence = undefined;
   listeners.clear();
   const onSendAway = (listener: (refusal: SentAway) => void) => {
@@ -38,12 +42,20 @@ beforeEach(() => {
     return () => listeners.delete(listener);
   };
   const methods = [rpcs.KVPut, rpcs.KVRange, rpcs.LockLock] as Rpc<unknown, unknown>[];
-  handlers = guardAbsence(
-    { service: Object.assign(service, { onSendAway }), access } as unknown as Server,
+  handlers = guardAdmission(
+    {
+      ...fake.server,
+      service: Object.assign(service, { onSendAway, onRefusal: () => undefined }),
+      access,
+    } as unknown as Server,
     member.options,
     [
-      ...methods.map((rpc) => unary(rpc, async () => rpc.response.create({}))),
-      unary(rpcs.AuthAuthenticate, async () => rpcs.AuthAuthenticate.response.create({ token: "abc.7" })),
+      ...methods.map((rpc) =>
+        unary(rpc, async () => {
+          handled++;
+          return rpc.response.create({});
+        }),
+      ),
       ...watchService(member.server, member.options),
       stream(rpcs.LeaseLeaseKeepAlive, () => IGNORE_REQUESTS),
       stream(rpcs.KVRangeStream, (responses) => ({ ...IGNORE_REQUESTS, request: () => responses.end() })),
@@ -52,11 +64,11 @@ beforeEach(() => {
 });
 
 /** Sends a put, and lets time pass until it has ended. */
-async function put(metadata: Record<string, string>, { key = "k", deadline = undefined as number | undefined } = {}) {
+async function put(metadata: Record<string, string>, deadline?: number) {
   const { env } = member;
   const startedAt = env.now();
   let outcome: string | undefined;
-  invoke(handlers, rpcs.KVPut, { key }, { ...context(metadata), deadline }).then(
+  invoke(handlers, rpcs.KVPut, { key: "k" }, { ...context(metadata), deadline }).then(
     () => (outcome = "served"),
     (error) => (outcome = error === refusal ? "refused" : `${error}`),
   );
@@ -69,6 +81,7 @@ describe("a stuck member", () => {
 
   test("leaves the calls of other clients to their handlers", async () => {
     expect(await put(PYTHON)).toEqual(["served", 0]);
+    expect(await put(JETCD)).toEqual(["served", 0]);
     expect(await put({})).toEqual(["served", 0]);
   });
 
@@ -76,67 +89,68 @@ describe("a stuck member", () => {
     await expect(invoke(handlers, rpcs.KVRange, { serializable: true }, context(GO))).resolves.toBeDefined();
   });
 
-  test.each([[GO], [LIBRARY]])("refuses new calls at once, so that they lose no time (%o)", async (metadata) => {
-    for (const key of "abc") expect(await put(metadata, { key })).toEqual(["refused", 0]);
+  test.each([
+    [GO, 1_000],
+    [LIBRARY, 1_000],
+    [PROXY, 7_000],
+  ])("holds each call of %o for %i ms, and then refuses it before a handler has seen it", async (metadata, ms) => {
+    for (let attempt = 0; attempt < 3; attempt++) expect(await put(metadata)).toEqual(["refused", ms]);
+    expect(handled).toBe(0);
   });
 
-  test.each([1, 3, 7])(
-    "makes the 100 attempts of the Go client outlast a long fault at %i such members",
-    async (members) => {
-      for (let attempt = 0; attempt < 100; attempt += members) {
-        const [outcome, ms] = await put(GO);
-        expect(outcome).toBe("refused");
-        expect(ms).toBeLessThanOrEqual(2_000);
-        await member.env.advance((members - 1) * ms + 50);
-      }
-      expect(member.env.now()).toBeGreaterThan(100_000);
-    },
-  );
-
-  test("hardly delays equal calls that have their own timeouts", async () => {
-    const { env } = member;
-    for (const end = env.now() + 30_000; env.now() < end; await env.advance(20))
-      expect((await put(GO, { deadline: env.now() + 5_000 }))[1]).toBeLessThanOrEqual(100);
+  test.each([[GO], [PROXY]])("leaves half of the time until the deadline to another member (%o)", async (metadata) => {
+    expect(await put(metadata, member.env.now() + 500)).toEqual(["refused", 250]);
   });
 
-  test("W-15: passes on a call that requires a leader and keeps coming back", async () => {
-    while ((await put({ ...GO, hasleader: "true" }))[0] === "refused") expect(member.env.now()).toBeLessThan(60_000);
-    expect(await put({ ...GO, hasleader: "true" }, { key: "another" })).toEqual(["refused", 0]);
+  test("W-15: sends a call that requires a leader away if it has one", async () => {
+    expect(await put({ ...GO, ...REQUIRED })).toEqual(["refused", 1_000]);
   });
 
-  test.each([[JETCD], [PROXY]])("gives each of two attempts half of the time (%o)", async (metadata) => {
-    expect(await put(metadata)).toEqual(["refused", 3_500]);
-    expect(await put(metadata, { deadline: member.env.now() + 2_000 })).toEqual(["refused", 1_000]);
+  test.each([[GO], [LIBRARY], [PROXY]])("W-15: tells such a call that it has none (%o)", async (client) => {
+    fake.leaderIs(0n);
+    const metadata = { ...client, ...REQUIRED };
+    const openRenewals = () => new FakeCall(handlers, rpcs.LeaseLeaseKeepAlive.path, context(metadata));
+    const streams = [openWatch(handlers, metadata), openRenewals()];
+    expect(await put(metadata)).toEqual([`${errors.noLeader}`, 3_000]);
+    expect(await put(metadata)).toEqual([`${errors.noLeader}`, 0]);
+    for (const { ended } of [...streams, openRenewals()]) expect(ended).toBe(errors.noLeader);
   });
 
-  test("leaves a request to its handler if it is too large for a second attempt", async () => {
-    expect(await put(PROXY, { key: "k".repeat(300_000) })).toEqual(["served", 0]);
+  test("holds a call that has waited for a leader, if the leader does not help", async () => {
+    fake.leaderIs(0n);
+    member.env.setTimer(() => fake.leaderIs(MEMBER_ID), 500);
+    expect((await put({ ...GO, ...REQUIRED }))[0]).toBe("refused");
+    expect(handled).toBe(0);
   });
 
   test("refuses a waiting call when the member stops", async () => {
-    member.env.setTimer(() => member.stopping.abort(), 100);
-    expect(await put(JETCD)).toEqual([`${stoppedBeforeStart}`, 140]);
+    member.env.setTimer(() => member.stopping.abort(), 150);
+    expect(await put(GO)).toEqual([`${stoppedBeforeStart}`, 200]);
   });
 
   test("refuses renewals and serializable reads with a login that it has not applied", async () => {
     getStuck({ forwardsRenewals: true });
-    const recent = { ...GO, token: "recent" };
-    expect(new FakeCall(handlers, rpcs.LeaseLeaseKeepAlive.path, context(recent)).ended).toBe(refusal);
-    await expect(invoke(handlers, rpcs.KVRange, { serializable: true }, context(recent))).rejects.toBe(refusal);
+    const recent = { ...GO, ...REQUIRED, token: "recent" };
+    const renewals = new FakeCall(handlers, rpcs.LeaseLeaseKeepAlive.path, context(recent));
+    const read = expect(invoke(handlers, rpcs.KVRange, { serializable: true }, context(recent))).rejects.toBe(refusal);
+    await member.env.advance(1_000);
+    await read;
+    expect(renewals.ended).toBe(refusal);
   });
 
   test("serves a waiting call as soon as it makes progress", async () => {
-    member.env.setTimer(() => getStuck({ isStuck: false }), 1_000);
-    expect(await put(JETCD)).toEqual(["served", 1_050]);
+    member.env.setTimer(() => (service.absence = undefined), 450);
+    expect(await put(GO)).toEqual(["served", 500]);
   });
 
   test("does not serve a waiting call whose client has gone", async () => {
     const gone = new AbortController();
-    const failed = expect(invoke(handlers, rpcs.KVPut, {}, context(JETCD, gone.signal))).rejects.toBe(errors.canceled);
+    const failed = expect(invoke(handlers, rpcs.KVPut, {}, context(GO, gone.signal))).rejects.toBe(errors.canceled);
     gone.abort(errors.canceled);
     service.absence = undefined;
     await member.env.advance(100);
     await failed;
+    expect(handled).toBe(0);
   });
 
   test("refuses a range stream of the Go client like a call with two attempts", async () => {
@@ -145,46 +159,30 @@ describe("a stuck member", () => {
       call.send(RangeRequest.create({ serializable }));
       return call;
     });
-    await member.env.advance(3_400);
+    await member.env.advance(6_900);
     expect([stale?.ended, fresh?.ended]).toEqual(["ok", undefined]);
     await member.env.advance(100);
     expect(fresh?.ended).toBe(refusal);
   });
 
-  test.each([
-    ["serves a single renewal of the Go client that keeps coming back", 80, true],
-    ["never serves the stream that renews all leases of a Go client", 500, false],
-  ])("%s", async (_name, gapMs, isServed) => {
-    const calls: FakeCall<unknown, unknown>[] = [];
-    for (; member.env.now() < 5_000; await member.env.advance(gapMs))
-      calls.push(new FakeCall(handlers, rpcs.LeaseLeaseKeepAlive.path, context(GO)));
-    expect(calls.some(({ ended }) => ended === undefined)).toBe(isServed);
+  test("ends a single renewal of the Go client only if it has a deadline, because the client would repeat it for ever", async () => {
+    const calls = [member.env.now() + 5_000, undefined].map(
+      (deadline) => new FakeCall(handlers, rpcs.LeaseLeaseKeepAlive.path, { ...context(GO), deadline }),
+    );
+    await member.env.advance(1_000);
+    expect(calls.map(({ ended }) => ended)).toEqual([refusal, undefined]);
   });
 
-  test("serves a watch that keeps coming back, for a while", async () => {
-    const { env } = member;
-    const startedAt = env.now();
-    let call: FakeCall<WatchRequest, WatchResponse>;
-    do {
-      call = openWatch(handlers, GO);
-      await env.advance(170);
-    } while (call.ended === refusal && env.now() < startedAt + 10_000);
-    expect(env.now() - startedAt).toBe(1_700);
-    await env.advance(8_000);
-    expect(call.ended).toBeUndefined();
-    await env.advance(1_000);
-    expect(call.ended).toBe(refusal);
+  test("ends a new watch after the same time as a call, unless it has made progress by then", async () => {
+    const first = openWatch(handlers, GO);
+    await member.env.advance(900);
+    const second = openWatch(handlers, GO);
+    expect(first.ended).toBeUndefined();
+    await member.env.advance(100);
+    service.absence = undefined;
+    await member.env.advance(5_000);
+    expect([first.ended, second.ended]).toEqual([refusal, undefined]);
   });
-});
-
-test("a member that recovers refuses a call only once", async () => {
-  getStuck({ isStuck: false });
-  expect([await put(GO), await put(GO), await put(JETCD), await put(LIBRARY)]).toEqual([
-    ["refused", 0],
-    ["served", 0],
-    ["served", 0],
-    ["served", 0],
-  ]);
 });
 
 test("only calls of one step may be refused while they wait", async () => {
@@ -201,30 +199,24 @@ test("a member that gets stuck ends only the streams that their clients resume",
   expect(calls.map(({ ended }) => ended)).toEqual([refusal, refusal, undefined, undefined]);
 });
 
-test("a watch stays if its client is known to have no other member", async () => {
-  const [here, elsewhere] = [{}, {}] as Intake[];
-  const callOf = (metadata: Record<string, string>, more: object) => ({ ...context(metadata), ...more });
-  await invoke(handlers, rpcs.AuthAuthenticate, {}, callOf(GO, { intake: here }));
-  const only = { "quorate-reads-refusals": "only-endpoint" };
-  const calls = [
-    callOf({ ...GO, token: "abc.7" }, { intake: here }),
-    callOf(only, {}),
-    callOf({ ...GO, token: "abc.7" }, { intake: elsewhere }),
-    callOf({ ...GO, token: "abc.7" }, { intake: here, isBalanced: true }),
-    callOf(only, { isBalanced: true }),
-  ].map((call) => new FakeCall(handlers, rpcs.WatchWatch.path, call));
+test("a watch stays if its client has no other member, or would have to log in again", () => {
+  const only = context({ "quorate-reads-refusals": "only-endpoint" });
+  const calls = [context({ ...GO, token: "abc.7" }), only, { ...only, isBalanced: true }].map(
+    (call) => new FakeCall(handlers, rpcs.WatchWatch.path, call),
+  );
   getStuck();
-  expect(calls.map(({ ended }) => ended)).toEqual([undefined, undefined, refusal, refusal, refusal]);
+  expect(calls.map(({ ended }) => ended)).toEqual([undefined, undefined, refusal]);
 });
 
-test("keep-alive streams stay as long as the member forwards renewals", () => {
-  const open = () => new FakeCall(handlers, rpcs.LeaseLeaseKeepAlive.path, context(GO));
+test("keep-alive streams stay as long as the member forwards renewals", async () => {
+  const open = () => new FakeCall(handlers, rpcs.LeaseLeaseKeepAlive.path, context({ ...GO, ...REQUIRED }));
   const before = open();
   getStuck({ forwardsRenewals: true });
   const during = open();
+  await member.env.advance(5_000);
   expect([before.ended, during.ended]).toEqual([undefined, undefined]);
   getStuck();
-  expect([before.ended, during.ended, open().ended]).toEqual([refusal, refusal, refusal]);
+  expect([before.ended, during.ended]).toEqual([refusal, refusal]);
 });
 
 describe.each([

@@ -1,6 +1,6 @@
-import { type AlarmRequest, AlarmRequestAlarmAction } from "../../../proto/generated/etcdserverpb.ts";
-import { rpcs } from "../../../proto/generated/services.ts";
-import { type Access, AS_ANY_USER, AS_ROOT } from "../state/auth/access.ts";
+import { type AlarmRequest, AlarmRequestAlarmAction } from "../../../../proto/generated/etcdserverpb.ts";
+import { rpcs } from "../../../../proto/generated/services.ts";
+import { type Access, AS_ANY_USER, AS_ROOT } from "../../state/auth/access.ts";
 
 type MethodAccess = Access | ((request: unknown) => Access) | undefined;
 

@@ -1,16 +1,16 @@
-import type { AuthenticateRequest, ResponseHeader } from "../../../proto/generated/etcdserverpb.ts";
-import { rpcs } from "../../../proto/generated/services.ts";
-import type { ProposalListener } from "../../api/call-limits.ts";
-import type { DenialListener } from "../../api/caller.ts";
-import { ApiError, Code, errors, Refusal } from "../../api/errors.ts";
-import { nameText } from "../../api/key-text.ts";
-import { isReadOnly } from "../../api/read-only.ts";
-import type { AnyHandler, CallContext, Reply, StreamHandler, UnaryHandler } from "../../api/rpc.ts";
-import type { AuditLine } from "../../platform/logging/audit-line.ts";
-import type { AuditOrigin, AuditTrail } from "../member/audit/audit-trail.ts";
-import { addRequest, denialLine } from "../member/audit/fields.ts";
-import type { Server } from "../member/server.ts";
-import { AS_ROOT } from "../state/auth/access.ts";
+import type { AuthenticateRequest, ResponseHeader } from "../../../../proto/generated/etcdserverpb.ts";
+import { rpcs } from "../../../../proto/generated/services.ts";
+import type { ProposalListener } from "../../../api/call-limits.ts";
+import type { DenialListener } from "../../../api/caller.ts";
+import { ApiError, Code, errors, Refusal } from "../../../api/errors.ts";
+import { nameText } from "../../../api/key-text.ts";
+import { isReadOnly } from "../../../api/read-only.ts";
+import type { AnyHandler, CallContext, Reply, StreamHandler, UnaryHandler } from "../../../api/rpc.ts";
+import type { AuditLine } from "../../../platform/logging/audit-line.ts";
+import type { AuditOrigin, AuditTrail } from "../../member/audit/audit-trail.ts";
+import { addRequest, denialLine } from "../../member/audit/fields.ts";
+import type { Server } from "../../member/server.ts";
+import { AS_ROOT } from "../../state/auth/access.ts";
 import { accessTo } from "./method-access.ts";
 
 /** After these codes, a change may still be made. */

@@ -1,5 +1,5 @@
-import { errors } from "../../api/errors.ts";
-import type { RequestReceiver, ResponseStream, Rpc } from "../../api/rpc.ts";
+import { errors } from "../../../api/errors.ts";
+import type { RequestReceiver, ResponseStream, Rpc } from "../../../api/rpc.ts";
 
 /** The limit for one stream. */
 const MAX_REQUESTS = 1_000;
