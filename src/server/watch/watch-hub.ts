@@ -318,6 +318,8 @@ export class WatchHub {
 
   #prepareResumption(stream: StreamState): void {
     for (const watcher of stream.watchers.values()) {
+      // etcd's Go client up to 3.5.7 resumes at the revision of a progress response, and would get the events of that revision again.
+      if (watcher.resumesAt > this.#current) continue;
       const isWanted = watcher.resumesAt < this.#source.compactRevision || this.#progressWatchers.has(watcher);
       if (isWanted && this.#isCurrent(watcher)) stream.notify(progressResponse(watcher.id, this.#current));
     }

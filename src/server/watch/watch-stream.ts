@@ -60,6 +60,7 @@ export class WatchStream {
   /**
    * Queues a progress response for each watch that has missed nothing, but whose client would resume it at a compacted revision.
    * Other watches get one only if they have asked for progress, because some programs expect events in every response.
+   * A watch whose last event has the current revision gets none.
    */
   prepareResumption(): void {
     this.#hub.prepareResumption(this.#state);

@@ -98,6 +98,18 @@ test("W-12 W-17 a client that does not read is owed one notification a watch, no
   expect(client.drain()).toEqual([progress(1, 0n)]);
 });
 
+test("W-19 a watch that has asked for progress gets none before the end if its last event has the current revision", () => {
+  const bench = createBench();
+  const client = bench.open({ key: "a", progressNotify: true });
+  bench.put("a");
+  client.drain();
+  client.stream.prepareResumption();
+  expect(client.drain()).toEqual([]);
+  bench.put("b");
+  client.stream.prepareResumption();
+  expect(client.drain()).toEqual([progress(3, 0n)]);
+});
+
 test("W-19 a watch that has caught up resumes after its last event, so a compaction before that needs no progress response", () => {
   const bench = createBench();
   for (const key of ["a", "b", "b", "a", "b", "b"]) bench.put(key);
