@@ -15,11 +15,16 @@ export interface ConnectionBudget extends ResponseBudget {
   count(bytes: number): void;
   /** Called with true while the transport has already counted the rest of a response. Claims then succeed. */
   reserve(isReserved: boolean): void;
+  /** Called when the client has answered a ping. */
+  answered(): void;
 }
 
 interface Reader {
   readonly peer: string;
   readonly close: () => void;
+  readonly ping: (() => void) | undefined;
+  /** Since its last ping, the client has neither answered nor made progress with its responses. */
+  isSilent: boolean;
   readonly waiting: Set<{ readonly bytes: number; readonly wake: () => void }>;
   unreadBytes: number;
   /** Calls that were woken and have not claimed yet. They need not wait behind others again. */
@@ -28,7 +33,12 @@ interface Reader {
   readSince: number;
 }
 
-/** Limits the large responses that wait for all clients. When the budget is used up, the connections take turns. */
+/**
+ * Limits the large responses that wait for all clients. When the budget is used up, the connections take turns.
+ *
+ * A frozen client would hold the memory of its turn until it is closed, and hundreds of them would keep the others waiting for
+ * minutes. So while the budget stays full, the waiting connections are pinged. A silent one keeps its place, but gets no turn.
+ */
 export class UnreadResponses {
   readonly #env: Env;
   readonly #log: QuietLog;
@@ -49,14 +59,28 @@ export class UnreadResponses {
     this.#limitBytes = limitBytes;
   }
 
-  /** `close` ends the connection, which must then count its bytes as gone. */
-  open(peer: string, close: () => void): ConnectionBudget {
-    const reader: Reader = { peer, close, waiting: new Set(), unreadBytes: 0, turns: 0, progressAt: 0, readSince: 0 };
+  /** `close` ends the connection, which must then count its bytes as gone. `ping` is undefined if the protocol has none. */
+  open(peer: string, close: () => void, ping?: () => void): ConnectionBudget {
+    const reader: Reader = {
+      peer,
+      close,
+      ping,
+      isSilent: false,
+      waiting: new Set(),
+      unreadBytes: 0,
+      turns: 0,
+      progressAt: 0,
+      readSince: 0,
+    };
     let isReserved = false;
     return {
       reserve(isNowReserved) {
         isReserved = isNowReserved;
         if (isReserved) for (const call of reader.waiting) call.wake();
+      },
+      answered: () => {
+        reader.isSilent = false;
+        this.#schedule();
       },
       isCrowded: () => reader.unreadBytes > 0 && !isReserved && this.#unreadBytes >= 2 * this.#limitBytes(),
       count: (bytes) => this.#count(reader, bytes),
@@ -73,6 +97,7 @@ export class UnreadResponses {
     if (reader.unreadBytes === 0) this.#holders.delete(reader);
     else if (wasEmpty) this.#holders.add(reader);
     if (bytes < 0) reader.readSince -= bytes;
+    if (reader.readSince >= PROGRESS_BYTES) reader.isSilent = false;
     if (wasEmpty || reader.readSince >= PROGRESS_BYTES) {
       reader.progressAt = this.#env.now();
       reader.readSince = 0;
@@ -83,7 +108,7 @@ export class UnreadResponses {
   #claim(reader: Reader, bytes: number): boolean {
     if (reader.turns > 0) reader.turns--;
     else if (reader.waiting.size > 0 || this.#stallTimer !== undefined) return false;
-    if (this.#isFull || this.#hasItsShare(reader)) return false;
+    if (this.#isFull || !this.#mayHaveTurn(reader)) return false;
     this.#addClaim(reader, bytes);
     return true;
   }
@@ -92,8 +117,9 @@ export class UnreadResponses {
     return this.#unreadBytes + this.#claimedBytes >= this.#limitBytes();
   }
 
-  #hasItsShare(reader: Reader): boolean {
-    return reader.unreadBytes + (this.#claims.get(reader) ?? 0) >= CONNECTION_SHARE * this.#limitBytes();
+  #mayHaveTurn(reader: Reader): boolean {
+    if (reader.isSilent) return false;
+    return reader.unreadBytes + (this.#claims.get(reader) ?? 0) < CONNECTION_SHARE * this.#limitBytes();
   }
 
   #addClaim(reader: Reader, bytes: number): void {
@@ -145,7 +171,7 @@ export class UnreadResponses {
     for (const reader of this.#waiting) {
       if (this.#isFull) break;
       const [call] = reader.waiting;
-      if (call === undefined || this.#hasItsShare(reader)) continue;
+      if (call === undefined || !this.#mayHaveTurn(reader)) continue;
       this.#addClaim(reader, call.bytes);
       reader.turns++;
       call.wake();
@@ -154,7 +180,12 @@ export class UnreadResponses {
     }
     if (this.#isFull && this.#waiting.size > 0) {
       const since = this.#env.now();
-      this.#stallTimer ??= this.#env.setTimer(() => this.#closeStalled(since), STALL_MS / 4);
+      this.#stallTimer ??= this.#env.setTimer(() => {
+        this.#stallTimer = undefined;
+        this.#pingWaiting();
+        this.#closeStalled(since);
+        this.#schedule();
+      }, STALL_MS / 4);
     } else {
       this.#stallTimer?.cancel();
       this.#stallTimer = undefined;
@@ -162,12 +193,19 @@ export class UnreadResponses {
     this.#clearClaims();
   }
 
+  #pingWaiting(): void {
+    for (const reader of this.#waiting) {
+      if (reader.ping === undefined) continue;
+      reader.isSilent = true;
+      reader.ping();
+    }
+  }
+
   /**
    * Closes the largest first, until the stalled connections leave half of the budget. They must have been stalled at `since`
    * already, and had time since then: a pause of this process is not their fault.
    */
   #closeStalled(since: number): void {
-    this.#stallTimer = undefined;
     const stalled = [...this.#holders].filter(({ progressAt }) => since - progressAt >= STALL_MS);
     let keptBytes = 0;
     for (const { peer, unreadBytes, close } of stalled.sort((a, b) => a.unreadBytes - b.unreadBytes)) {
@@ -176,6 +214,5 @@ export class UnreadResponses {
       this.#log.warn({ peer, bytes: unreadBytes }, "closed a client connection: its unread responses block others");
       close();
     }
-    this.#schedule();
   }
 }

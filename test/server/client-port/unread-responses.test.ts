@@ -13,11 +13,15 @@ function member() {
   const unread = new UnreadResponses(env, silent, () => 4 * MIB);
   const sent: string[] = [];
   const closed: string[] = [];
-  const connect = (name: string) => {
-    const budget = unread.open(name, () => {
-      closed.push(name);
-      budget.count(-MIB);
-    });
+  const connect = (name: string, ping?: () => void) => {
+    const budget = unread.open(
+      name,
+      () => {
+        closed.push(name);
+        budget.count(-MIB);
+      },
+      ping,
+    );
     const send = async (signal = new AbortController().signal): Promise<void> => {
       await claimBudget({ budget, signal }, MIB);
       budget.count(MIB);
@@ -59,11 +63,42 @@ test("connections take turns when the room is full", async () => {
 test("stalled connections are closed only when others wait, and one that reads stays", async () => {
   const { env, sent, closed, connect } = member();
   const reading = connect("reading");
-  for (const { send } of [...[..."abc"].map(connect), reading]) void send();
+  for (const { send } of [...[..."abc"].map((name) => connect(name)), reading]) void send();
   await env.advance(10_000);
   expect(closed).toEqual([]);
   for (const bytes of [-MIB / 2, MIB / 2]) reading.budget.count(bytes);
   void connect("late").send();
   await env.advance(1_000);
   expect([closed, sent.at(-1)]).toEqual([["c"], "late"]);
+});
+
+test("a connection that answers pings overtakes 200 that froze while they waited, and those keep their place", async () => {
+  const { env, sent, closed, connect } = member();
+  let isFrozen = false;
+  const many = Array.from({ length: 200 }, (_, i) => {
+    const client = connect(`${i}`, () => env.nextTurn(() => isFrozen || client.budget.answered()));
+    return client;
+  });
+  const sound = connect("sound", () => env.nextTurn(sound.budget.answered));
+  for (const { send } of [...many, sound]) void send();
+  await env.advance(1_000);
+  isFrozen = true;
+  await env.advance(4_000);
+  expect(sent.slice(4)).toEqual(["sound"]);
+  expect(closed).toEqual(["2", "3"]);
+  many[100]?.budget.answered();
+  await env.settle();
+  expect(sent.slice(4)).toEqual(["sound", "100"]);
+});
+
+test("a slow connection whose ping waits behind its responses stays open, and gets its next turn", async () => {
+  const { env, sent, closed, connect } = member();
+  const slow = connect("slow", () => undefined);
+  for (const { send } of [slow, connect("a"), connect("b"), connect("c"), connect("d"), slow]) void send();
+  for (let second = 0; second < 16; second++) {
+    await env.advance(1_000);
+    slow.budget.count(-MIB / 16);
+  }
+  expect(closed).not.toContain("slow");
+  expect(sent.filter((name) => name === "slow").length).toBe(2);
 });

@@ -19,6 +19,8 @@ export class ClientAccount implements Intake {
   /** See pause-limit.ts. */
   mayPause = true;
   onPaused: (() => void) | undefined;
+  /** See reading-check.ts. */
+  onDoubted: (() => void) | undefined;
   /** Whether the client has ever opened a keep-alive stream. Some clients open one for each renewal. */
   renewsLeases = false;
   /** From the first request. */
@@ -45,7 +47,11 @@ export class ClientAccount implements Intake {
     this.peer = remoteOf(socket);
     this.host = hostOf(this.peer);
     this.isEncrypted = socket instanceof TLSSocket;
-    this.budget = server.unread.open(this.peer, () => this.disconnect());
+    this.budget = server.unread.open(
+      this.peer,
+      () => this.disconnect(),
+      () => this.onDoubted?.(),
+    );
     this.certificateName = commonNameOf(socket);
     this.resets = new Budget(limits.resets);
     this.settings = new Budget(limits.settings);

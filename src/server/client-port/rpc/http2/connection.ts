@@ -8,6 +8,7 @@ import { FrameReader } from "./frame-reader.ts";
 import { Keepalive } from "./keepalive.ts";
 import { PauseLimit } from "./pause-limit.ts";
 import { ConnectionError, ErrorCode, Flag, FrameType, MAX_STREAM_ID, PING_BYTES, protocolError } from "./protocol.ts";
+import { ReadingCheck } from "./reading-check.ts";
 import type { ServerContext } from "./server-context.ts";
 import { SettingsExchange } from "./settings-exchange.ts";
 import type { Http2Stream, StreamReceiver } from "./stream.ts";
@@ -41,6 +42,7 @@ export class Connection {
   readonly #pings: ClientPings;
   readonly #keepalive: Keepalive;
   readonly #pauseLimit: PauseLimit;
+  readonly #readingCheck: ReadingCheck;
   readonly #maxStreams: number;
   readonly #startTimer: ConnectionParts["startTimer"];
   /** The time spent on its requests since it last gave way to other work. */
@@ -70,6 +72,10 @@ export class Connection {
     this.#keepalive = new Keepalive(parts, socket);
     this.#pauseLimit = new PauseLimit(parts);
     this.client.onPaused = () => this.#limitPause();
+    this.#readingCheck = new ReadingCheck(parts);
+    this.client.onDoubted = () => {
+      if (!this.#isEnded) this.#guarded(() => this.#readingCheck.ask());
+    };
     this.#reader = new FrameReader(limits.frameBytes, (type, flags, streamId, buffer, start, end) =>
       this.#onFrame(type, flags, streamId, buffer, start, end),
     );
@@ -252,11 +258,15 @@ export class Connection {
   #onPing(flags: number, streamId: number, buffer: Buffer, start: number, end: number): void {
     if (streamId !== 0) throw protocolError("PING on a stream");
     if (end - start !== PING_BYTES) throw new ConnectionError(ErrorCode.frameSizeError, "PING of a wrong length");
-    if ((flags & Flag.ack) === 0) this.#pings.received(Buffer.from(buffer.subarray(start, end)));
-    else if (this.#goaway === "sent" && AFTER_GOAWAY.equals(buffer.subarray(start, end))) this.#goaway = "confirmed";
-    else if (!this.#pauseLimit.acknowledged(buffer.subarray(start, end)) && !this.#keepalive.acknowledged()) {
-      this.client.spend(this.client.idleFrames, "unexpected acknowledgements");
-    }
+    const payload = buffer.subarray(start, end);
+    if ((flags & Flag.ack) === 0) this.#pings.received(Buffer.from(payload));
+    else this.#onPingAck(payload);
+  }
+
+  #onPingAck(payload: Buffer): void {
+    if (this.#pauseLimit.acknowledged(payload) || this.#readingCheck.acknowledged(payload)) return;
+    if (this.#goaway === "sent" && AFTER_GOAWAY.equals(payload)) this.#goaway = "confirmed";
+    else if (!this.#keepalive.acknowledged()) this.client.spend(this.client.idleFrames, "unexpected acknowledgements");
   }
 
   /** §6.8: the client opens no more streams, and will close the connection itself. */
