@@ -8,6 +8,7 @@ import type { Part } from "../replication/part.ts";
 import type { Replicator } from "../replication/replicator.ts";
 import type { AuditTrail } from "./audit/audit-trail.ts";
 import type { AccessControl } from "./auth/access-control.ts";
+import { catchUp } from "./catch-up.ts";
 import { ClientWrites } from "./client-writes.ts";
 import type { ClusterKeeper } from "./cluster/cluster-keeper.ts";
 import { downgrade } from "./cluster/downgrade.ts";
@@ -88,6 +89,7 @@ export function createServer(parts: MemberParts, onHeader?: () => void): Server 
     wouldWait: (version) => wouldWait(backend, version),
     awaitReadBarrier: reads.wait,
     readBarrier,
+    catchUp: (limits) => catchUp(readBarrier, limits, env.now() + config.limits.readRetryMs),
     membership: cluster.membership,
     moveLeader: (target, limits) => withLimits(env, cluster.priorities.moveAndHold(target), limits),
     nextLeaseId: () => {

@@ -73,6 +73,11 @@ export interface Server {
   awaitReadBarrier(limits: CallLimits, waiter: Waiter<void>): void;
   /** Like `awaitReadBarrier`, but returns a promise, which rejects with any error. */
   readBarrier(limits: CallLimits): Promise<void>;
+  /**
+   * Precedes a serializable read at a revision that this member lacks (R-4). The client may have that revision from a member
+   * that is a moment ahead. Like `readBarrier`, but resolves anyway if the barrier fails, or after `readRetryMs`.
+   */
+  catchUp(limits: CallLimits): Promise<void>;
 
   readonly membership: Pick<Membership, "add" | "remove" | "update" | "promote">;
 

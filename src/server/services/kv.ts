@@ -1,5 +1,6 @@
 import {
   type CompactionResponse,
+  type RangeRequest,
   type RequestOp,
   type TxnRequest,
   TxnResponse,
@@ -12,7 +13,7 @@ import { LARGEST_SHARES } from "../../platform/memory/shares.ts";
 import { SLICE_WORK } from "../../platform/scheduling/meter.ts";
 import type { Server } from "../member/server.ts";
 import { AS_ANYONE, txnAccesses } from "../state/auth/access.ts";
-import { isReadTxn, oldestRevisionOf, planReadTxn } from "../state/read-txn.ts";
+import { isReadTxn, newestRevisionOf, oldestRevisionOf, planReadTxn } from "../state/read-txn.ts";
 import { needsTrial, refusalOf } from "../state/txn-trial.ts";
 import { refuseIfLarge } from "./memory-refusal.ts";
 import type { ServiceOptions } from "./options.ts";
@@ -42,6 +43,7 @@ export function kvService(server: Server, options: ServiceOptions): AnyHandler[]
 
   const readTxn = async (request: TxnRequest, context: CallContext): Promise<TxnResponse> => {
     if (!isSerializable(request)) await server.readBarrier(context);
+    else if (newestRevisionOf(request) > mvcc.currentRevision) await server.catchUp(context);
     checkAccess(request, context);
     const header = server.header(mvcc.currentRevision);
     const oldest = oldestRevisionOf(mvcc, request);
@@ -68,13 +70,19 @@ export function kvService(server: Server, options: ServiceOptions): AnyHandler[]
   };
 
   const readRange = createReadRange(server, reader, options);
+  const readAfterCatchUp = async (request: RangeRequest, context: CallContext) => {
+    await server.catchUp(context);
+    return readRange(request, context);
+  };
 
   // `server.submit` replies with the response message of the method.
   return [
     replying(rpcs.KVRange, (request, context, reply) => {
       validateRange(request);
-      if (request.serializable) settle(Promise.resolve(readRange(request, context)), reply);
-      else server.awaitReadBarrier(context, new LinearizableRange(readRange, request, context, reply));
+      if (!request.serializable)
+        server.awaitReadBarrier(context, new LinearizableRange(readRange, request, context, reply));
+      else if (request.revision > mvcc.currentRevision) settle(readAfterCatchUp(request, context), reply);
+      else settle(Promise.resolve(readRange(request, context)), reply);
     }),
 
     stoppableStream(rpcs.KVRangeStream, options.stopping, (call) => sendRange(server, streamReader, call, options)),

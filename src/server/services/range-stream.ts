@@ -42,10 +42,11 @@ export function sendRange(
     const isByKey = sortOrder === RangeRequestSortOrder.ASCEND && sortTarget === RangeRequestSortTarget.KEY;
     if (sortOrder !== RangeRequestSortOrder.NONE && !isByKey) throw errors.rangeStreamSorted;
     if (hasFilter(request)) throw errors.rangeStreamFiltered;
+    const { mvcc } = server.state;
     if (!request.serializable) await server.readBarrier(context);
+    else if (request.revision > mvcc.currentRevision) await server.catchUp(context);
     const access = rangeAccess(request);
     server.access.check(context, access);
-    const { mvcc } = server.state;
     const selection = selectRange(mvcc, request);
     if (selection.kind === "error") throw selection.error;
     const { revision } = selection;

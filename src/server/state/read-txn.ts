@@ -32,6 +32,11 @@ export function oldestRevisionOf(mvcc: Mvcc, { success, failure }: TxnRequest): 
   return oldest;
 }
 
+/** The highest revision that a range of either branch names, or 0. */
+export function newestRevisionOf({ success, failure }: TxnRequest): number {
+  return rangesOf([...success, ...failure]).reduce((newest, { revision }) => Math.max(newest, revision), 0);
+}
+
 /** Chooses the branch as of the revision that is current in the first slice. */
 export function* planReadTxn(mvcc: Mvcc, request: TxnRequest, meter: Meter): Sliced<ReadTxn | ApiError> {
   const { currentRevision, compactRevision } = mvcc;

@@ -95,6 +95,7 @@ export class FakeServer {
         if (limits.signal.aborted) throw limits.signal.reason;
         if (this.barrierError !== undefined) throw this.barrierError;
       },
+      catchUp: () => answer("catchUp", undefined),
       membership: { add: notAsked, remove: notAsked, update: notAsked, promote: notAsked, ...membership },
       moveLeader: (target) => answer(`moveLeader ${target}`, undefined),
       nextLeaseId: notAsked,

@@ -134,8 +134,8 @@ export const serverMutants: readonly Mutant[] = [
   {
     name: "read-transaction-without-round",
     file: "src/server/services/kv.ts",
-    from: `    if (!isSerializable(request)) await server.readBarrier(context);\n`,
-    to: "",
+    from: `if (!isSerializable(request)) await server.readBarrier(context);\n    else if`,
+    to: "if",
     why: "A read-only transaction returns the state of this member, which may be outdated.",
     seenBy: ["linearizability"],
     scenario: ["server/services/kv", "a transaction of ranges never enters the log"],
