@@ -76,6 +76,11 @@ export class MemoryDisk implements Disk {
     return filesOf(this.#root, "").sort();
   }
 
+  /** The total size of all files. */
+  get usedBytes(): number {
+    return bytesOf(this.#root);
+  }
+
   /** The content of a file, as reads return it. */
   peek(path: string): Buffer {
     return Buffer.from(this.#file(path).content);
@@ -321,6 +326,11 @@ function filesOf({ names }: DirectoryNode, path: string): string[] {
   return [...names].flatMap(([name, node]) =>
     node.kind === "file" ? [`${path}/${name}`] : filesOf(node, `${path}/${name}`),
   );
+}
+
+function bytesOf(node: DiskNode): number {
+  if (node.kind === "file") return node.content.length;
+  return [...node.names.values()].reduce((sum, child) => sum + bytesOf(child), 0);
 }
 
 function settle(node: FileNode): void {

@@ -3,4 +3,5 @@ export { runDisaster } from "./disasters/run.ts";
 export { ARCHIVE_EPISODES, EPISODES, SITE_EPISODES } from "./joining/catalog.ts";
 export { createStage, runJoining } from "./joining/run.ts";
 export { runPlan } from "./run.ts";
+export { runVolumes } from "./volumes/run.ts";
 export { World } from "./world.ts";

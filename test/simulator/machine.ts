@@ -6,6 +6,7 @@ import type { Random } from "./random.ts";
 import { type DiskState, NO_FAULTS } from "./sim-disk.ts";
 import type { Clock } from "./sim-env.ts";
 import type { Plan } from "./swarm.ts";
+import type { Volume } from "./volumes/volume.ts";
 
 /** One machine, which continues to exist when the process on it ends. */
 export class Machine {
@@ -17,6 +18,8 @@ export class Machine {
   readonly random: Random;
   program = currentProgram;
   disk = new MemoryDisk();
+  /** Without a volume, the disk has no size. */
+  volume: Volume | undefined;
   /** What its state stores must contain when they are opened. */
   readonly stores: Flushes[] = [];
   /** The number of lives so far. */

@@ -19,6 +19,7 @@ import { bundleReleased } from "./released/bundle.ts";
 import { writeSeedPage } from "./seed-page.ts";
 import { type Answer, describe, shortfall } from "./summary.ts";
 import { OPERATION_KINDS } from "./swarm.ts";
+import { EXPECTED_WITH_VOLUMES } from "./volumes/run.ts";
 import { WorkerFailure } from "./worker-process.ts";
 
 /** Two kinds of the plan are ranges for a client. */
@@ -31,6 +32,7 @@ const MODES = {
   archive: { flag: " --archive", kinds: ["put"], looks: EXPECTED_WITH_ARCHIVE },
   sites: { flag: " --sites", kinds: ["put"], looks: EXPECTED_WITH_SITES },
   disasters: { flag: " --disasters", kinds: ["put"], looks: EXPECTED_OF_DISASTERS },
+  volumes: { flag: " --volumes", kinds: ["put"], looks: EXPECTED_WITH_VOLUMES },
 };
 const DEFAULT_SEEDS = 20;
 const DEFAULT_SEEDS_FOR_A_MUTANT = "600";
@@ -53,6 +55,7 @@ const USAGE = `usage: npm run simulate -- [options]
   --archive         like --join, but all seeds have an archive and its mistakes
   --sites           like --join, with replicas, priorities, moves and failovers
   --disasters       a broken cluster, and an operator who follows the doctor
+  --volumes         small and shared volumes, which other programs fill for a while
   --mutants [NAME]  plant the known mistakes one by one and look for each with its scenario;
                     with --seeds, --from or --record, search seeds for all of them instead;
                     --seeds: as many for one at most;
@@ -74,6 +77,7 @@ function parseOptions() {
     archive: flag,
     sites: flag,
     disasters: flag,
+    volumes: flag,
     lasting: flag,
     mutants: flag,
     record: flag,
@@ -113,6 +117,7 @@ async function main(ended: AbortSignal): Promise<number> {
     if (options.archive) words.push("--archive");
     if (options.sites) words.push("--sites");
     if (options.disasters) words.push("--disasters");
+    if (options.volumes) words.push("--volumes");
     if (options["check-replay"]) words.push("--twice");
     return await (options.trace ? trace : runSeeds)(words, options, ended);
   });
@@ -121,8 +126,9 @@ async function main(ended: AbortSignal): Promise<number> {
 async function runSeeds(words: readonly string[], options: Options, ended: AbortSignal): Promise<number> {
   const { flag, kinds, looks } =
     MODES[
-      (["disasters", "sites", "archive", "join", "released", "lasting"] as const).find((mode) => options[mode]) ??
-        "plain"
+      (["volumes", "disasters", "sites", "archive", "join", "released", "lasting"] as const).find(
+        (mode) => options[mode],
+      ) ?? "plain"
     ];
   const replayOf = (seed: string) => `npm run simulate -- --seed ${seed}${flag} --trace`;
   const seeds = seedsOf(options);
@@ -188,6 +194,7 @@ const CONTRADICTIONS = [
   ["join", ["mutants", "released"]],
   ["lasting", ["mutants", "released", "join", "archive", "sites"]],
   ["disasters", ["mutants", "released", "join", "archive", "sites", "lasting"]],
+  ["volumes", ["mutants", "released", "join", "archive", "sites", "lasting", "disasters"]],
 ] as const;
 
 /** The same if the report is a page. */
@@ -205,6 +212,7 @@ async function page(file: string, options: Options, signal: AbortSignal): Promis
   refuseContradictions(options, PAGE_CONTRADICTIONS);
   if (options.mutants && names.length !== 1) throw new UsageError("--mutants: a page needs the name of one mutant");
   if (options.disasters) throw new UsageError(`--report ${file}: disasters have no page; use --seed S --trace`);
+  if (options.volumes) throw new UsageError(`--report ${file}: volumes have no page; use --seed S --trace`);
   if (options.join || options.archive || options.sites || joiningMutants.some(({ name }) => name === names[0])) {
     throw new UsageError(`--report ${file}: runs with --join have no page; use --join --seed S --trace`);
   }

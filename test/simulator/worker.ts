@@ -9,6 +9,7 @@
  *     --archive        the same, and all seeds have an archive
  *     --sites          the same, and all seeds have replicas
  *     --disasters      runs the judge of recoveries (disasters/)
+ *     --volumes        runs members on small and shared volumes (volumes/)
  *     --lasting        all seeds have lasting faults (lasting/)
  *     --mutant NAME    directs the plans at this mutant
  *     --released FILE  some members run the version in this bundle
@@ -35,6 +36,7 @@ import { sometimesWithSlowLeaders } from "./slow-leader.ts";
 import { sometimesWithStrandedLeaders } from "./stranded-leader.ts";
 import type { Answer } from "./summary.ts";
 import { drawPlan, type Plan } from "./swarm.ts";
+import { runVolumes } from "./volumes/run.ts";
 
 const [text, flag] = [{ type: "string" }, { type: "boolean" }] as const;
 const { values } = parseArgs({
@@ -46,6 +48,7 @@ const { values } = parseArgs({
     archive: flag,
     sites: flag,
     disasters: flag,
+    volumes: flag,
     lasting: flag,
     mutant: text,
     released: text,
@@ -62,6 +65,7 @@ const aim = values.archive
 function run(plan: Plan, given: RunOptions): Promise<RunResult> {
   const { seed } = plan;
   if (values.disasters) return runDisaster(seed, given);
+  if (values.volumes) return runVolumes(seed, given);
   return aim ? runJoining(seed, given, { ...(values.sites && drawSites(seed)), ...aim }) : runPlan(plan, given);
 }
 

@@ -167,7 +167,10 @@ export class Fleet {
       if (!pod.isOn || pod.process !== undefined) return;
       pod.process = new Process(scene, pod, this.configOf(pod), {
         ...this.#events,
-        onFatal: (error) => scene.fail("member", `${pod.name} ended itself: ${textOf(error)}`),
+        onFatal: (error) => {
+          if (pod.diskState.full && textOf(error).includes("ENOSPC")) scene.counts.add("exit on a full volume");
+          else scene.fail("member", `${pod.name} ended itself: ${textOf(error)}`);
+        },
         onEnded: () => {
           pod.process = undefined;
           this.#startIn(pod, pod.random.logReal(10, 4_000));

@@ -140,7 +140,8 @@ export class Process implements Owner {
 
   #host(): Host {
     const { world, network, counts, hardware } = this.#scene;
-    const { disk, diskState: state, number, clock } = this.machine;
+    const { disk, diskState: state, number, clock, volume } = this.machine;
+    const measured = volume && { freeBytes: async () => volume.freeBytes };
     const random = this.machine.random.split(this.name);
     const env = this.#timers.watch(createSimEnv(world, this, clock, random.split("env")));
     const ignore = (): void => undefined;
@@ -153,7 +154,8 @@ export class Process implements Owner {
     };
     return {
       env,
-      disk,
+      disk: Object.assign(disk, measured),
+      ...measured,
       log: { debug: ignore, info: say, warn: say, error: say },
       passwords: fakePasswords,
       state: this.#state,
@@ -166,7 +168,7 @@ export class Process implements Owner {
       replayBudget: drawReplayBudget(random),
       joinToken: JOIN_TOKEN,
       openBackend: (directory, onFailure = ignore, isForRepair = false) =>
-        openMemoryStore({ ...hardware.store, disk, directory, now: env.now, onFailure, isForRepair }),
+        openMemoryStore({ ...hardware.store, ...measured, disk, directory, now: env.now, onFailure, isForRepair }),
       askPeer: (...request) => network.ask(number, this, ...request),
       answerPeers: (handle) => network.listen(number, this, handle),
       answerDoctor: (describe) => {
