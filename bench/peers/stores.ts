@@ -8,7 +8,7 @@ import { Cluster, freePlaces, MemberProcess, quorate, startCluster } from "../..
 import { UsageError } from "../../test/support/harness.ts";
 import { freePorts } from "../../test/support/ports.ts";
 
-export const VERSIONS = { etcd: "3.7.4", zookeeper: "3.9.6", nats: "2.15.3" };
+export const VERSIONS = { etcd: "3.7.5", zookeeper: "3.9.6", nats: "2.15.3" };
 
 export interface Store {
   readonly title: string;

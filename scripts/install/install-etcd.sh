@@ -8,7 +8,7 @@ version=${1:-$(cat "$root/scripts/install/etcd-version")}
 dir=$root/.tools/etcd-$version
 fail() { echo "install-etcd: $*. Put etcd, etcdctl and etcdutl $version into $dir yourself." >&2; exit 1; }
 . "$root/scripts/install/debian.sh"
-[[ $version =~ ^3\.[0-9]+\.[0-9]+$ ]] || { echo "usage: $0 [VERSION], such as 3.7.4" >&2; exit 2; }
+[[ $version =~ ^3\.[0-9]+\.[0-9]+$ ]] || { echo "usage: $0 [VERSION], such as 3.7.5" >&2; exit 2; }
 if [ ! -d "$dir" ]; then
   echo "install-etcd: building etcd $version, which takes some minutes the first time" >&2
   if ! command -v go >/dev/null; then

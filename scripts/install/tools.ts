@@ -6,7 +6,7 @@ import { delimiter, join } from "node:path";
 /** The version of etcd that the tests compare with, unless ETCD_BIN names another. */
 const ETCD_VERSION = readFileSync(join(import.meta.dirname, "etcd-version"), "utf8").trim();
 const NEWER_ETCD_VERSION = "3.6.17";
-const NEWEST_ETCD_VERSION = "3.7.4";
+const NEWEST_ETCD_VERSION = "3.7.5";
 /** Its major version is that of the Dockerfile and of the release workflow. */
 export const SHIPPED_NODE_VERSION = "24.24.0";
 const BUN_VERSION = "1.4.5";

@@ -21,7 +21,7 @@ import {
 import { startWithReplica } from "./with-replica.ts";
 
 /** The Kubernetes in go.mod is made for etcd 3.7. */
-const ETCD_VERSION = "3.7.4";
+const ETCD_VERSION = "3.7.5";
 /** The test of progress notifications cannot wait for the default of ten minutes. */
 const MEMBER_FLAGS = ["--watch-progress-notify-interval=1s"];
 /** These tests name revisions by number. The others only need a cluster without keys. */
