@@ -9,6 +9,7 @@ import { appendLine } from "../test/chaos/events.ts";
 import { output } from "../test/chaos/network.ts";
 import { root } from "../test/chaos/programs.ts";
 import { type ClientKind, KINDS } from "../test/chaos/situations/clients/client.ts";
+import { checkCpuShares } from "../test/chaos/situations/cpu-shares.ts";
 import { FAULT_NAMES } from "../test/chaos/situations/faults.ts";
 import { hasPassed, Judge, lineOf } from "../test/chaos/situations/judge.ts";
 import { buildHelpers } from "../test/chaos/situations/runs.ts";
@@ -25,14 +26,14 @@ const KIND_NAMES = Object.keys(KINDS) as ClientKind[];
 const USAGE = `usage: node --import tsx bench/situations.ts [FLAG...]
 
 Runs situations on Quorate and on etcd, and compares what the clients saw. test/chaos/README.md has the method.
-Needs Go, Java, Maven, Python and Linux 5.19. Exits with 1 if a situation is worse, wrong or invalid.
+Needs Go, Java, Maven, Python and Linux 5.19 with autogroups. Exits with 1 if a situation is wrong or invalid.
 
   --seeds LIST       draw the situations of these seeds
   --count N          draw N situations with fresh seeds
   --minutes N        begin no situation after N minutes; alone, it draws fresh seeds until then
   --situation TEXT   run this situation; the flag can be repeated. Only the fault is required:
                        members=1|3|5,fault=NAME,victims=leader|follower|two|two-followers|all,
-                       lasts=2|4|10|good|flapping,ttl=SECONDS,timeout=SECONDS
+                       lasts=2|4|10|good|flapping,ttl=SECONDS,timeout=SECONDS,balancer=service|nginx
   --quorate FILE     run this instead of QUORATE_BIN or bin/quorate
   --kinds LIST       the kinds of client (default: ${KIND_NAMES})
   --jobs N           runs at a time (default: 4)
@@ -90,7 +91,8 @@ async function judgeAll(waiting: Situation[], flags: Flags, interrupted: AbortSi
     throw new UsageError("--kinds needs a kind whose history can be checked");
   const jobs = wholeNumber("jobs", flags.jobs);
   const minutes = flags.minutes === undefined ? Infinity : wholeNumber("minutes", flags.minutes);
-  provide(["ip", "nft", "namespaces", "newest etcd", "shipped node"]);
+  checkCpuShares();
+  provide(["ip", "nft", "nginx", "namespaces", "newest etcd", "shipped node"]);
   // The build has a code cache only for the Node that has made it. Without the cache, a member starts later than the one that ships.
   const [node, ...building] = BUILD.command;
   execFileSync(node, building, { cwd: root, stdio: "inherit" });

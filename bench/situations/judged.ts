@@ -36,15 +36,15 @@ export function scoreOf(all: readonly Judged[]): string {
 }
 
 export function summaryOf(all: readonly Judged[]): string {
-  const isChecked = all.every(({ verdict }) => verdict !== "wrong" && verdict !== "invalid");
+  const listed = all.filter((judged) => judged.verdict === "worse" || !hasPassed(judged));
   return [
     "![The verdict of each situation, by fault](situations.svg)",
     "",
     scoreOf(all),
-    ...(isChecked ? ["Every fault took effect, and every history of Quorate is linearizable."] : []),
+    ...(all.every(hasPassed) ? ["Every fault took effect, and every history of Quorate is linearizable."] : []),
     "[situations.jsonl](situations.jsonl) has the seed of each situation, and the harms that differ.",
     "",
     ...new Set(all.map(({ origin, kinds }) => `- ${origin}. Clients: ${kinds.join(", ")}.`)),
-    ...all.filter((judged) => !hasPassed(judged)).map((judged) => `- \`${lineOf(judged).replace(/\s+/g, " ")}\``),
+    ...listed.map((judged) => `- \`${lineOf(judged).replace(/\s+/g, " ")}\``),
   ].join("\n");
 }

@@ -72,7 +72,12 @@ export const SUITES: Readonly<Record<string, Suite>> = {
     tools: CLUSTER,
     cores: 2,
   },
-  situations: { tier: "all", files: ["chaos/situations.long"], tools: [...NETWORK, "newest etcd"], cores: ALL_CORES },
+  situations: {
+    tier: "all",
+    files: ["chaos/situations.long"],
+    tools: [...NETWORK, "newest etcd", "nginx"],
+    cores: ALL_CORES,
+  },
   explore: { tier: "all", command: "npm run explore -- --jobs CORES --seconds 3600", cores: 1 },
   "long-browser": { tier: "all", files: ["{tools/console,report}/*.long"], tools: [...CLUSTER, "chromium"], cores: 1 },
   long: {

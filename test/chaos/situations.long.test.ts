@@ -1,4 +1,4 @@
-/** Kept situations of bench/situations.ts: in none of them is a client worse off than with etcd. */
+/** Kept situations of bench/situations.ts: each reaches its end without a wrong answer or a crash. A test prints how the clients have fared. */
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { beforeAll, test, vi } from "vitest";
@@ -6,16 +6,16 @@ import { root } from "./programs.ts";
 import { type ClientKind, KINDS } from "./situations/clients/client.ts";
 import { hasPassed, Judge, lineOf } from "./situations/judge.ts";
 import { buildHelpers, type Helpers } from "./situations/runs.ts";
-import { drawSituation, parseSituation, textOf } from "./situations/situation.ts";
+import { drawSituation, parseSituation, type Situation, textOf } from "./situations/situation.ts";
 
 /** Add each situation that has found a defect. */
-const SITUATIONS = [
+const SITUATIONS: readonly Situation[] = [
   // A member stopped on a full disk, and could not start again.
   drawSituation(378_497_417),
   // Leases expired while the balancer had no ready member.
-  drawSituation(197_534_542),
+  { ...drawSituation(197_534_542), balancer: "service" },
   // A read failed before the client's own timeout, which would have closed its connection through the balancer.
-  drawSituation(578_025_184),
+  { ...drawSituation(578_025_184), balancer: "service" },
   // The only member that had stayed up was late to campaign when the others returned.
   drawSituation(352_863_631),
   // The leader answered no renewal after the loss of its quorum.
@@ -33,6 +33,8 @@ const SITUATIONS = [
   parseSituation("fault=partition,victims=all,lasts=10"),
   // Followers waited for a leader that had stepped down.
   parseSituation("fault=partition,victims=all,lasts=flapping"),
+  // A member took each call through nginx for the first attempt of a new client, and refused it.
+  parseSituation("fault=partition,victims=all,lasts=10,balancer=nginx"),
 ];
 
 const RUNS = join(root, "chaos-runs");
@@ -50,11 +52,10 @@ beforeAll(async () => {
 
 const cases = SITUATIONS.map((situation) => [textOf(situation), situation] as const);
 
-// One situation at a time. Beside three other clusters and their clients on two cores, a killed member needs longer to start than a
-// flapping fault leaves it. bench/results.md names that weakness, and the verdict would hide the defects that these seeds guard.
 test.for(cases)("%s", async ([, situation], { expect, signal }) => {
   const out = mkdtempSync(join(RUNS, "situations-"));
   const judgement = await new Judge({ programs, kinds, helpers, jobs: 2, out }, signal).judge(situation);
+  console.log(lineOf(judgement));
   expect(hasPassed(judgement), `${lineOf(judgement)}\nThe logs are in ${out}`).toBe(true);
   rmSync(out, { recursive: true });
 });

@@ -1,11 +1,14 @@
 /** The judge of situations must draw every kind of situation, and notice each harm and each kind of wrong answer. */
+import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import type { KeyValue, Request, Response } from "../simulator/history.ts";
 import { get, put, txn } from "../simulator/plain-requests.ts";
+import { readLines } from "./events.ts";
 import type { Call } from "./history.ts";
 import { compare, differenceText, type Round } from "./situations/compare.ts";
 import { FAULT_NAMES } from "./situations/faults.ts";
 import { type Harms, harmsOf } from "./situations/harms.ts";
+import { hasPassed, type Judgement } from "./situations/judge.ts";
 import { drawSituation, homeRoleOf, parseSituation, textOf, victimRolesOf } from "./situations/situation.ts";
 import { User } from "./situations/user.ts";
 import { violationsOf } from "./situations/violations.ts";
@@ -45,17 +48,29 @@ describe("a situation", () => {
   test("stays the same for a seed, so that kept seeds keep their meaning", () => {
     expect([1, 2].map((seed) => textOf(drawSituation(seed)))).toMatchInlineSnapshot(`
       [
-        "members=3,fault=large-packets,victims=two-followers,lasts=4,ttl=15,timeout=10",
-        "members=1,fault=little-cpu,victims=all,lasts=flapping,ttl=10,timeout=10",
+        "members=3,fault=large-packets,victims=two-followers,lasts=4,ttl=15,timeout=10,balancer=nginx",
+        "members=1,fault=little-cpu,victims=all,lasts=flapping,ttl=10,timeout=10,balancer=service",
       ]
     `);
   });
 
-  test("can have every fault, size, victim and duration, and has mostly three members", () => {
+  test("is drawn as bench/situations.jsonl has recorded it", () => {
+    const recorded = readLines<Judgement>(join(import.meta.dirname, "../../bench/situations.jsonl"));
+    expect(recorded).not.toEqual([]);
+    for (const { situation } of recorded) expect(drawSituation(situation.seed as number)).toMatchObject(situation);
+  });
+
+  test("fails only if it is wrong or invalid", () => {
+    const verdicts = ["better", "equal", "worse", "wrong", "invalid"] as const;
+    expect(verdicts.filter((verdict) => !hasPassed({ verdict }))).toEqual(["wrong", "invalid"]);
+  });
+
+  test("can have every fault, size, victim, duration and balancer, and has mostly three members", () => {
     expect(new Set(drawn.map(({ fault }) => fault))).toEqual(new Set(FAULT_NAMES));
     expect(new Set(drawn.map(({ members }) => members))).toEqual(new Set([1, 3, 5]));
     expect(new Set(drawn.map(({ victims }) => victims)).size).toBe(5);
     expect(new Set(drawn.map(({ lasts }) => lasts))).toEqual(new Set([2, 4, 10, "good", "flapping"]));
+    expect(new Set(drawn.map(({ balancer }) => balancer))).toEqual(new Set(["service", "nginx"]));
     expect(drawn.filter(({ members }) => members === 3).length).toBeGreaterThan(650);
   });
 

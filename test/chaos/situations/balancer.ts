@@ -1,7 +1,3 @@
-/**
- * A TCP balancer that acts like a Service of Kubernetes. It gives new connections in turn to the ready members, resets
- * them if no member is ready, and leaves open connections alone.
- */
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { pipeline } from "node:stream";
@@ -11,7 +7,17 @@ import { BALANCER_HOST, type Cluster } from "./cluster.ts";
 /** The timeout and the number of failures in a row are those of the Helm chart. */
 const PROBE = { intervalMs: 1_000, timeoutMs: 3_000, failures: 3 };
 
-export class Balancer {
+export interface Balancer {
+  /** Returns a URL that leads to `home` until `balance` is called. Each URL has its own turn, so users do not affect each other. */
+  open(home: MemberProcess): Promise<string>;
+  balance(): void;
+}
+
+/**
+ * A TCP balancer that acts like a Service of Kubernetes. It gives new connections in turn to the ready members, resets
+ * them if no member is ready, and leaves open connections alone.
+ */
+export class Service implements Balancer {
   readonly #cluster: Cluster;
   readonly #members: readonly MemberProcess[];
   readonly #failures = new Map<MemberProcess, number>();
@@ -23,7 +29,6 @@ export class Balancer {
     this.#members = members;
   }
 
-  /** Returns a URL that leads to `home` until `balance` is called. Each URL has its own turn, so users do not affect each other. */
   async open(home: MemberProcess): Promise<string> {
     let turn = this.#members.indexOf(home);
     const server = createServer({ noDelay: true }, (client) => {

@@ -45,7 +45,7 @@ export class Cluster {
       mkdirSync(member.dataDir, { recursive: true, mode: 0o700 });
       const addresses = [member.place.host, BALANCER_HOST];
       const { cert, key } = authority.issue(member.name, "both", 30, { names: [], addresses });
-      const pem = `${member.dataDir}.pem`;
+      const pem = this.pemFileOf(member);
       writeFileSync(pem, cert + key, { mode: 0o600 });
       member.restartMs = RESTART_MS;
       member.flags = [
@@ -55,6 +55,11 @@ export class Cluster {
       ];
     }
     writeFileSync(this.authorityFile, authority.cert);
+  }
+
+  /** The member's certificate and key. They are also valid for the balancer. */
+  pemFileOf({ dataDir }: MemberProcess): string {
+    return `${dataDir}.pem`;
   }
 
   gatewayOf({ clientUrl }: MemberProcess): Gateway {

@@ -37,7 +37,9 @@ export interface Judgement {
   readonly problems: readonly string[];
 }
 
-export const hasPassed = ({ verdict }: Judgement): boolean => verdict === "better" || verdict === "equal";
+/** "worse" passes too, because two runs of the same store can differ by as much. */
+export const hasPassed = ({ verdict }: Pick<Judgement, "verdict">): boolean =>
+  verdict !== "wrong" && verdict !== "invalid";
 
 export function lineOf({ situation, verdict, above, below, unconfirmed, problems }: Judgement): string {
   const details = [

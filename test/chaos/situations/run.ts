@@ -1,6 +1,5 @@
 /** The process of one run. It is the first of its namespace, so the members and clients end with it. */
-import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
-import { writeFile } from "node:fs/promises";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { monitorEventLoopDelay } from "node:perf_hooks";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -8,7 +7,6 @@ import { sum } from "../../simulator/collections.ts";
 import { becomes } from "../../stress/clock.ts";
 import { eventsOf, now } from "../events.ts";
 import { appendHistory } from "../history.ts";
-import { insist } from "./cluster.ts";
 import { FAULTS } from "./faults.ts";
 import { goodCallsOf, type Harms, harmsOf, secondsOf, type Times } from "./harms.ts";
 import type { RunResult, RunSettings } from "./runs.ts";
@@ -25,8 +23,6 @@ const QUIET_MS = 5_000;
 const GOOD_CALLS = 4;
 /** The machine is too busy for a measurement if this process pauses for so long. */
 const STALL_MS = 1_500;
-/** The set-up needs most of the CPU time of a run, and must not delay the members of another run that is being measured. */
-const SET_UP_NICENESS = 10;
 
 const settings: RunSettings = JSON.parse(process.argv[2] ?? "");
 const { directory, situation, kinds } = settings;
@@ -131,12 +127,6 @@ async function measure(stage: Stage): Promise<RunResult> {
   return { kind: "measured", harms, problems };
 }
 
-/** Linux shares the CPU between sessions, and each run has its own. It accepts ten changes a second from all processes together. */
-async function setNiceness(niceness: number): Promise<void> {
-  const file = "/proc/self/autogroup";
-  if (existsSync(file)) await insist(() => writeFile(file, `${niceness}`));
-}
-
 function finish(result: RunResult): never {
   writeFileSync(join(directory, "result.json"), JSON.stringify(result));
   process.exit(0);
@@ -150,9 +140,7 @@ process.on("uncaughtException", (error) => {
   if (isSetUp) finish({ kind: "broken", reason: `the run broke off after the fault had begun: ${error}` });
   finish({ kind: "invalid", reason: `the set-up has failed: ${error}` });
 });
-await setNiceness(SET_UP_NICENESS);
 const stage = await setUp(settings);
-await setNiceness(0);
 // Calls that the set-up has delayed must not count as harm of the fault.
 await Promise.all(stage.users.map((user) => user.settle()));
 await stage.witness.grantDeadLease();

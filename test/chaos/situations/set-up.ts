@@ -5,17 +5,19 @@ import { until } from "../../support/until.ts";
 import { now } from "../events.ts";
 import type { MemberProcess } from "../member-process.ts";
 import { namespacePlaces, output, type Place } from "../network.ts";
-import { Balancer } from "./balancer.ts";
-import { type ClientKind, KINDS, ROUTES } from "./clients/client.ts";
+import { type Balancer, Service } from "./balancer.ts";
+import { type ClientKind, KINDS, ROUTES, type Route } from "./clients/client.ts";
 import { ClientProcess } from "./clients/client-process.ts";
 import { BALANCER_HOST, Cluster, insist, PATIENCE_MS } from "./cluster.ts";
 import { countConnections } from "./connections.ts";
+import { OWN_CPU_SHARE } from "./cpu-shares.ts";
 import { FAULTS } from "./faults.ts";
 import { Gateway } from "./gateway.ts";
 import { goodCallsOf } from "./harms.ts";
+import { Nginx } from "./nginx.ts";
 import { addPeerLinks } from "./peer-links.ts";
 import type { RunSettings } from "./runs.ts";
-import { homeRoleOf, victimRolesOf } from "./situation.ts";
+import { homeRoleOf, type Situation, victimRolesOf } from "./situation.ts";
 import { CALL_MS, User } from "./user.ts";
 import { Witness } from "./witness.ts";
 
@@ -26,7 +28,7 @@ async function startMembers(settings: RunSettings, places: readonly Place[]): Pr
   const { directory, helpers, program, situation } = settings;
   const { needs } = FAULTS[situation.fault];
   const wrapper = needs === "intercepted syncs" ? [helpers.slowdisk, directory] : [];
-  const cluster = new Cluster(directory, [...wrapper, program], places);
+  const cluster = new Cluster(directory, [...OWN_CPU_SHARE, ...wrapper, program], places);
   if (needs === "peer links") await addPeerLinks(cluster.members);
   for (const member of cluster.members) {
     if (needs === "small disks")
@@ -54,6 +56,11 @@ function startNewcomer(cluster: Cluster, url: string): User {
   return newcomer;
 }
 
+/** etcd3gw takes each HTTP chunk for one message. nginx splits and joins chunks, which ends a watch by chance on either store. */
+function routesOf(kind: ClientKind, { balancer }: Situation): readonly Route[] {
+  return kind === "etcd3gw" && balancer === "nginx" ? ["one"] : ROUTES[kind];
+}
+
 /** `roles` has the leader first. */
 async function openUsers(
   { situation }: RunSettings,
@@ -64,7 +71,7 @@ async function openUsers(
 ) {
   const headers = await Promise.all(roles.map((member) => cluster.headerAt(member)));
   const opening = [...processes].flatMap(([kind, clients]) =>
-    ROUTES[kind].map(async (route) => {
+    routesOf(kind, situation).map(async (route) => {
       const name = `${kind}/${route}`;
       const role = homeRoleOf(situation, name);
       const home = roles[role] as MemberProcess;
@@ -114,10 +121,9 @@ export async function setUp(settings: RunSettings) {
   const places = await namespacePlaces(situation.members + kinds.length);
   const clientPlaces = places.splice(situation.members);
   await output("ip", "address", "add", `${BALANCER_HOST}/32`, "dev", "lo");
-  // Real clients have machines of their own. Python's etcd3 takes a whole core while its member is down, which would delay the start.
-  const wrapperOf = (index: number): string[] => ["nice", "-n19", ...(clientPlaces[index] as Place).enter];
+  // The clients have one share of the CPU together with this process. Python's etcd3 takes all it can get while its member is down.
   const processes = new Map(
-    kinds.map((kind, index) => [kind, new ClientProcess(helpers.clients, kind, wrapperOf(index))]),
+    kinds.map((kind, index) => [kind, new ClientProcess(helpers.clients, kind, (clientPlaces[index] as Place).enter)]),
   );
   const cluster = await startMembers(settings, places);
   const leader = await insist(() => cluster.leader());
@@ -125,7 +131,7 @@ export async function setUp(settings: RunSettings) {
   const victims = roles.filter((_, role) => victimRolesOf(situation).includes(role));
   const others = roles.filter((member) => !victims.includes(member));
   const witnessMember = (others.at(-1) ?? roles.at(-1)) as MemberProcess;
-  const balancer = new Balancer(cluster, roles);
+  const balancer = situation.balancer === "nginx" ? new Nginx(cluster, roles) : new Service(cluster, roles);
   cluster.note(`the members are ready after ${Math.round(now() - startedAt)} ms`);
 
   const opened = await openUsers(settings, cluster, roles, balancer, processes);

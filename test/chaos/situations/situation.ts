@@ -7,6 +7,7 @@ const SIZES = [1, 3, 5] as const;
 /** "two" are the leader and a follower. */
 const VICTIMS = ["leader", "follower", "two", "two-followers", "all"] as const;
 const DURATIONS = [2, 4, 10, "good", "flapping"] as const;
+const BALANCERS = ["service", "nginx"] as const;
 
 export interface Situation {
   /** Undefined if the situation was named by hand. All users then begin at a victim. */
@@ -20,6 +21,7 @@ export interface Situation {
   readonly ttl: number;
   /** The deadline of each call, in seconds. */
   readonly timeout: number;
+  readonly balancer: (typeof BALANCERS)[number];
 }
 
 /** A lease that gets its full time from a new leader, and no renewal, expires within this time. */
@@ -51,6 +53,8 @@ export function drawSituation(seed: number): Situation {
       lasts: random.pick(DURATIONS),
       ttl: random.pick([10, 15]),
       timeout: random.pick([5, 10]),
+      // A generator of its own leaves the other parts of each seed as they are recorded.
+      balancer: new Random(`balancer ${seed}`).pick(BALANCERS),
     };
     if (conflictOf(situation) === undefined) return situation;
   }
@@ -81,6 +85,7 @@ export function parseSituation(text: string): Situation {
     lasts: choose("lasts", DURATIONS, isRolling ? "2" : "good"),
     ttl: wholeNumber("situation ttl", read("ttl", "15")),
     timeout: wholeNumber("situation timeout", read("timeout", "10")),
+    balancer: choose("balancer", BALANCERS, "service"),
   };
   const conflict = given.size > 0 ? `a situation has no "${[...given.keys()][0]}"` : conflictOf(situation);
   if (conflict !== undefined) throw new UsageError(conflict);
@@ -88,8 +93,8 @@ export function parseSituation(text: string): Situation {
 }
 
 /** The inverse of `parseSituation`. */
-export function textOf({ members, fault, victims, lasts, ttl, timeout }: Situation): string {
-  return `members=${members},fault=${fault},victims=${victims},lasts=${lasts},ttl=${ttl},timeout=${timeout}`;
+export function textOf({ members, fault, victims, lasts, ttl, timeout, balancer }: Situation): string {
+  return `members=${members},fault=${fault},victims=${victims},lasts=${lasts},ttl=${ttl},timeout=${timeout},balancer=${balancer}`;
 }
 
 /** The name of the situation's folder. */
