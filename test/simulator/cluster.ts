@@ -131,7 +131,10 @@ function commandLine(machine: Machine, plan: Plan, { newest }: Roster): string[]
     "backend-batch-interval": `${plan.flushMs}ms`,
     // Makes the names in the certificates of clients their users.
     ...(plan.users === undefined ? {} : { "client-cert-auth": "true" }),
-    ...(plan.leaseCheckpoints ? { "feature-gates": "LeaseCheckpoint=true" } : {}),
+    // With checkpoints, every second member has the default, and so marks them.
+    ...(plan.leaseCheckpoints && number % 2 === 0
+      ? {}
+      : { "feature-gates": `LeaseCheckpoint=${plan.leaseCheckpoints}` }),
     ...(plan.tinyLimits ? { "max-request-bytes": 3_000, "max-txn-ops": 4 } : {}),
     ...(plan.priorities && { "leader-priority": priorityOf(machine, plan.priorities) }),
     ...(plan.strandedLeaders && { "max-learners": plan.strandedLeaders.learners }),

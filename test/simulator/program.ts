@@ -55,7 +55,7 @@ export interface ReleasedProgram {
   readonly program: Program;
 }
 
-/** Leaves out what the first release does not have: growth from restored data, users, and the remaining time of leases in the log. */
+/** Leaves out what the first release does not have: growth from restored data, and users. */
 export function planWithReleased(plan: Plan): Plan {
-  return { ...plan, origin: "empty", users: undefined, leaseCheckpoints: false };
+  return { ...plan, origin: "empty", users: undefined };
 }

@@ -64,7 +64,7 @@ test("a stop may give up on a disk that stalls again and again", async () => {
   expect((await runPassing(plan)).faults["the disk outlasted a stop"]).toBeGreaterThan(0);
 });
 
-test("leases do not age while the event loop of the leader is blocked", async () => {
+test("no renewed lease expires while the event loop of the leader is blocked", async () => {
   const plan = directed(mutantNamed("lease-clock-runs-during-blocks"), drawPlan("1"));
   expect((await runPassing(plan)).faults["slow leader: loop is blocked"]).toBe(4);
 });

@@ -64,7 +64,7 @@ export async function strandLeaders(deps: Deps, { leaders, learners }: StrandedL
  * Checks that during the cut:
  *
  * - the leader steps down in time, and no member on its side leads again;
- * - no request that needs a majority succeeds on that side. A renewal of the first election timeout may get a last answer;
+ * - no request that needs a majority succeeds on that side;
  * - the learners still serve serializable reads;
  * - the other voters accept a write, if they are a majority.
  */
@@ -81,7 +81,6 @@ async function strand(deps: Deps, leader: number): Promise<void> {
   const mend = cut({ ...deps, note }, side, "|", others);
   const onEnd = world.trace.observer?.faultLasts();
   const first = history.operations.length;
-  const coveredUntil = world.now + plan.electionMs;
   const lasts = STEPS_DOWN_WITHIN + random.real(0.5, 4);
   for (let passed = 0; passed < lasts; passed += POLL) {
     const member = random.pick([leader, random.pick(side)]);
@@ -104,8 +103,8 @@ async function strand(deps: Deps, leader: number): Promise<void> {
   if (others.length >= majority(voters.length)) {
     await until(deps, "the others accept a write", async () => (await client.put(random.pick(others))).kind === "ok");
   }
-  for (const { member, request, outcome, invoked } of history.operations.slice(first).filter(needsMajority)) {
-    if (!side.includes(member) || (request.kind === "leaseKeepAlive" && invoked.at < coveredUntil)) continue;
+  for (const { member, request, outcome } of history.operations.slice(first).filter(needsMajority)) {
+    if (!side.includes(member)) continue;
     checked.add("stranded leader: requests that need a majority");
     if (outcome.kind === "ok") fail(deps, `member ${member} answers without a majority: ${describeRequest(request)}`);
   }

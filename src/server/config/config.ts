@@ -10,7 +10,7 @@ import { parseAuthToken } from "./auth-token.ts";
 import { readConfigFile } from "./config-file.ts";
 import { discoveryConfig } from "./discovery.ts";
 import { hasDrillData, withoutProduction } from "./drill.ts";
-import { parseFeatureGates } from "./feature-gates.ts";
+import { leaseCheckpointsOf, parseFeatureGates } from "./feature-gates.ts";
 import { FlagReader } from "./flag-reader.ts";
 import {
   ConfigError,
@@ -188,8 +188,8 @@ function build(
     unsafeNoFsync: flags.bool("unsafe-no-fsync"),
     /** The member compares its data with the other members before it serves clients. */
     initialCorruptCheck: gates.get("InitialCorruptCheck") === true,
-    /** Whether a leader stores the remaining time of leases for the next one. */
-    leaseCheckpoints: gates.get("LeaseCheckpoint") === true,
+    /** How a leader stores the remaining time of leases for the next one (member/leases/checkpoint-marks.ts). */
+    leaseCheckpoints: leaseCheckpointsOf(gates),
     /** Connections to other members come from this IP address. */
     ownAddress: gates.get("SetMemberLocalAddr") ? ownAddressOf(addresses.advertisePeerUrls, warnings) : undefined,
     backendFlushMs: Math.max(1, flags.ms("backend-batch-interval")),

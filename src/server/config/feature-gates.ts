@@ -24,7 +24,14 @@ const ALL_ALPHA = "AllAlpha";
 export const gates: ReadonlyMap<string, Gate> = new Map([
   ["CompactHashCheck", gate(false, "works", "compare hashes of compactions; on unless it is set to false")],
   ["InitialCorruptCheck", gate(false, "works", "compare the data with the other members before serving clients")],
-  ["LeaseCheckpoint", gate(false, "works", "keep the remaining time of leases when the leader changes")],
+  [
+    "LeaseCheckpoint",
+    gate(
+      false,
+      "works",
+      "keep the remaining time of leases when the leader changes; on unless it is set to false. With true, etcd members use that time too, and each of them needs the gate",
+    ),
+  ],
   ["LeaseCheckpointPersist", gate(false, "ignored", "checkpoints are stored as soon as the cluster version is 3.6")],
   ["SetMemberLocalAddr", gate(false, "works", "connect to other members from the advertised address")],
   ["StopGRPCServiceOnDefrag", gate(false, "ignored", "defragmentation blocks no requests")],
@@ -36,6 +43,12 @@ export const gates: ReadonlyMap<string, Gate> = new Map([
 ]);
 
 export type FeatureGates = ReadonlyMap<string, boolean>;
+
+export function leaseCheckpointsOf(given: FeatureGates): "marked" | "as etcd" | "off" {
+  const isOn = given.get("LeaseCheckpoint");
+  if (isOn === undefined) return "marked";
+  return isOn ? "as etcd" : "off";
+}
 
 /** Parses `A=true,B=false`. Contains only the gates that are set. Throws ConfigError. */
 export function parseFeatureGates(text: string, warnings: string[]): FeatureGates {

@@ -76,7 +76,7 @@ const defaults = {
   leaseRevokesInFlight: 16,
   /** Delay before the leader proposes a failed revoke again. */
   leaseRevokeRetryMs: 3_000,
-  /** With the feature LeaseCheckpoint, a new leader counts at most this much of a lease again, as in etcd. */
+  /** A new leader counts at most this much of a lease again, as in etcd with the feature LeaseCheckpoint. */
   leaseCheckpointSeconds: 300,
   /** Interval at which the leader looks for leases without a recent checkpoint. */
   leaseCheckpointScanMs: 10_000,

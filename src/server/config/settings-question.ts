@@ -1,12 +1,10 @@
-import { type Check, count, optional, parseAs, shape, text } from "../../platform/json-shape.ts";
+import { type Check, parseAs, shape, text } from "../../platform/json-shape.ts";
 import type { Question } from "../peer/question.ts";
 
 export interface SettingsAnswer {
   readonly member: string;
   /** See shared-settings.ts. Another release may have other settings. */
   readonly settings: Readonly<Record<string, unknown>>;
-  /** The election timeout, which may differ between members. Quorate before 0.7 does not tell it. */
-  readonly electionMs?: number | undefined;
   /** The wall clock of the member. */
   readonly now: number;
 }
@@ -16,7 +14,6 @@ const time: Check = (value) => typeof value === "number" && value >= 0 && !Numbe
 const isAnswer = shape<SettingsAnswer>({
   member: text,
   settings: shape<object>({}),
-  electionMs: optional(count),
   now: time,
 });
 

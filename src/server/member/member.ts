@@ -187,7 +187,7 @@ function createParts(
   });
   const watches = new Watches({ env, scope: replicator.scope, mvcc: machine.mvcc, limits: limitsOfWatches, onFatal });
   const peers = new KnownPeers(replicator);
-  const leases = new LeaseKeeper(replicator, clock, peers, (): boolean => cluster.service.whyUnready !== undefined);
+  const leases = new LeaseKeeper(replicator, clock, (): boolean => cluster.service.whyUnready !== undefined);
   const upkeep: Upkeep = new Upkeep(replicator, {
     clock,
     heapBytes,

@@ -13,7 +13,6 @@ const RETRY_MS = 10_000;
 export interface PeerFacts {
   readonly id: bigint;
   readonly settings: SettingsAnswer["settings"];
-  readonly electionMs: SettingsAnswer["electionMs"];
   /** By `env.now()`. */
   readonly askedAt: number;
   /** The peer's clock is this far ahead, give or take `errorMs`. Negative if it is behind. */
@@ -101,10 +100,10 @@ export class KnownPeers implements Part {
       );
       return "failed";
     }
-    const { settings, electionMs, now } = outcome.answer;
+    const { settings, now } = outcome.answer;
     // The peer has read its clock at some time during the request.
     const errorMs = (env.now() - askedAt) / 2;
-    const facts = { id, settings, electionMs, askedAt, errorMs, aheadMs: now + errorMs - env.wallClock() };
+    const facts = { id, settings, askedAt, errorMs, aheadMs: now + errorMs - env.wallClock() };
     if (link !== undefined && link === this.#linkTo(id)) {
       link.facts = facts;
       for (const listener of this.#listeners) listener(facts);

@@ -38,8 +38,6 @@ interface Round {
   /** The requests to Raft from this id to `#lastId` were sent after its readers arrived. */
   readonly firstId: bigint;
   readonly startedAt: number;
-  /** The same time on the wall clock. */
-  readonly startedOn: number;
   askedAt: number;
   readonly readers: readonly Reader[];
 }
@@ -76,7 +74,6 @@ export class Reads {
   #pause: Timer | undefined;
   /** How long the last answered round took. */
   #answerMs = 0;
-  #answered = { startedAt: Number.NEGATIVE_INFINITY, startedOn: Number.NEGATIVE_INFINITY };
   /** Rounds whose read index is known but not applied yet. They are not sorted by index. */
   #confirmed: ConfirmedRound[] = [];
   #count = 0;
@@ -93,15 +90,6 @@ export class Reads {
     this.#appliedIndex = appliedIndex;
     // After a restart, answers to requests of the previous process may still arrive. Their ids must not match new ones.
     this.#lastId = (BigInt(env.wallClock()) << 20n) | BigInt(env.random(1 << 20));
-  }
-
-  /**
-   * The time since the start of the last answered round. No later leader was elected before that start. The monotonic clock stands still
-   * while a machine is suspended, and the wall clock can be set back, so the longer of their times counts.
-   */
-  get confirmedAgoMs(): number {
-    const { startedAt, startedOn } = this.#answered;
-    return Math.max(this.#env.now() - startedAt, this.#env.wallClock() - startedOn);
   }
 
   /** Notifies `waiter` when a local read is linearizable. Throws an ApiError if the read is refused at once. */
@@ -170,7 +158,6 @@ export class Reads {
   #finish(round: Round, point: ReadPoint): void {
     const now = this.#env.now();
     this.#answerMs = now - round.startedAt;
-    this.#answered = { startedAt: round.startedAt, startedOn: round.startedOn };
     this.#options.observer.steps.add("confirm the leader", round.startedAt, now);
     if (point.index <= this.#appliedIndex()) this.#resolve(round.readers);
     else this.#awaitApply(point.index, round.readers);
@@ -244,8 +231,7 @@ export class Reads {
     this.#startScheduled = false;
     if (this.#waiting.length === 0) return;
     const now = this.#env.now();
-    const started = { startedAt: now, startedOn: this.#env.wallClock() };
-    this.#rounds.push({ firstId: this.#lastId + 1n, ...started, askedAt: now, readers: this.#waiting });
+    this.#rounds.push({ firstId: this.#lastId + 1n, startedAt: now, askedAt: now, readers: this.#waiting });
     this.#waiting = [];
     this.#shared = undefined;
     this.#request();

@@ -106,8 +106,10 @@ export class Lessor implements Leases {
   checkpoint(id: bigint, remainingSeconds: number, persist: boolean): boolean {
     const record = this.#leases.get(id);
     if (record === undefined) return false;
+    // A marked checkpoint that was stored before a downgrade must not return after a restart.
+    const removesMarked = record.remainingSeconds < 0 && remainingSeconds === 0;
     record.remainingSeconds = remainingSeconds;
-    if (persist) this.#store(record);
+    if (persist || removesMarked) this.#store(record);
     return true;
   }
 

@@ -123,7 +123,7 @@ export interface Lease {
   readonly id: bigint;
   /** The time in the log. A leader applies at least its own minimum (lease-clock.ts). */
   readonly ttlSeconds: number;
-  /** 0 if no checkpoint was made. */
+  /** 0 if no checkpoint was made. Negative for a marked checkpoint (member/leases/checkpoint-marks.ts). */
   readonly remainingSeconds: number;
   /** As of the last finished entry. */
   readonly keys: ReadonlySortedKeys;

@@ -328,7 +328,7 @@ describe("former names of flags", () => {
     expect(config(["--feature-gates=AllBeta=true,AllAlpha=false"])).toMatchObject({ initialCorruptCheck: false });
     expect(config(["--feature-gates=LeaseCheckpoint=false,AllAlpha=true"])).toMatchObject({
       initialCorruptCheck: true,
-      leaseCheckpoints: false,
+      leaseCheckpoints: "off",
     });
     expect(refused(["--feature-gates=Unknown=true"]).message).toContain("unrecognized feature gate: Unknown");
   });

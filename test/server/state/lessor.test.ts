@@ -157,6 +157,18 @@ describe("Checkpoint", () => {
     await session.reopen();
     expect(session.machine.leases.get(5n)).toMatchObject({ ttlSeconds: 600, remainingSeconds: remaining });
   });
+
+  test("L-10: a marked checkpoint that is removed after a downgrade does not return after a restart", async () => {
+    session.answer({ clusterVersionSet: { ver: "3.6.0" } });
+    session.grant(5n, 600);
+    session.command(checkpoint([5n, -321_000_002]));
+    await session.reopen();
+    expect(session.machine.leases.get(5n)?.remainingSeconds).toBe(-321_000_002);
+    session.answer({ clusterVersionSet: { ver: "3.5.0" } });
+    session.command(checkpoint([5n, 0]));
+    await session.reopen();
+    expect(session.machine.leases.get(5n)?.remainingSeconds).toBe(0);
+  });
 });
 
 test("N-11, N-13: NOSPACE forbids a grant, CORRUPT also a revoke", () => {

@@ -246,40 +246,6 @@ describe("leases", () => {
     expect(messages(check(fast))).toBe("");
   });
 
-  /** Member 1 leads in term 2, and steps down 5 s after the call. */
-  function lastAnswer(cluster: FakeCluster, ttlSeconds: number): void {
-    const operation = cluster.history.invoke(1, 1, keepAlive);
-    cluster.now += 5_000;
-    cluster.probe({ kind: "deposed", member: 1, life: 1, term: 2 });
-    const response = { kind: "leaseKeepAlive", revision: 2, id: 7n, ttlSeconds } as const;
-    cluster.history.settle(operation, { kind: "ok", response });
-  }
-
-  test.each([
-    [500, ""],
-    [1_500, "a keep-alive renewed lease 7, which was not there"],
-  ])("a last answer may miss the revoke by a new leader only soon after its election: %i ms", (afterMs, message) => {
-    const cluster = granted();
-    cluster.probe({ kind: "leader", member: 1, life: 1, term: 2 });
-    cluster.probe({ kind: "leader", member: 2, life: 1, term: 3 });
-    cluster.ask({ kind: "leaseRevoke", id: 7n });
-    cluster.now += afterMs;
-    lastAnswer(cluster, 10);
-    expect(messages(check(cluster))).toBe(message);
-  });
-
-  test.each([
-    [5, /^$/],
-    [9, /counted from a last answer/],
-  ])("a last answer of %i s counts from the step-down", (ttlSeconds, message) => {
-    const cluster = granted();
-    cluster.probe({ kind: "leader", member: 1, life: 1, term: 2 });
-    lastAnswer(cluster, ttlSeconds);
-    cluster.now += 6_000;
-    expire(cluster);
-    expect(messages(check(cluster))).toMatch(message);
-  });
-
   test.each<[string, ...((cluster: FakeCluster) => void)[]]>([
     ["heard that lease 7 is unknown", (c) => c.askWrong(keepAlive, { ttlSeconds: 0 })],
     ["3 s instead of 10 s", (c) => c.askWrong(keepAlive, { ttlSeconds: 3 })],

@@ -6,7 +6,7 @@ import { Findings, show, type Verdict } from "./verdict.ts";
 
 /** The time for a scan (500 ms), a lost revoke and its retry (3 s), and the delays of a busy cluster. */
 const EXPIRY_SLACK_MS = 6_000;
-/** The election timeouts that a new leader adds to a lease: one in any case, and up to 1.5 that it has saved by a fast failover. */
+/** The election timeouts that a new leader adds to a lease. */
 const MOST_ADDED = 2.5;
 
 /** The keys of a timeToLive are only checked if there are at most this many revisions between call and return. */
@@ -17,8 +17,7 @@ const MAX_KEY_REVISIONS = 64;
  *
  * - Never early: a lease expires no sooner than its time-to-live after its grant, and after the call of every
  *   successful keep-alive, and not before the remaining time in a timeToLive.
- * - Correct responses: a lease that existed during the whole call is not reported as unknown, and vice versa. Only the last
- *   answer of a leader may have less time, or miss a revoke by its successor (src/server/member/leases/last-answers.ts).
+ * - Correct responses: a lease that existed during the whole call is not reported as unknown, and vice versa.
  * - In limited time: after the faults, when the cluster has recovered, a lease without renewals expires in limited time
  *   after its time-to-live. A new leader restarts that time. Before the recovery, the majority may depend on members
  *   that still read their logs.
@@ -62,31 +61,14 @@ export function checkLeases(history: History, truth: Truth, placement: Placement
     const { ttlSeconds, id } = outcome.response;
     const complain = (what: string): void => findings.report(`a keep-alive ${what}`, invoked.at);
     const [only] = own;
-    // A leader that steps down during the call may give a last answer.
-    const former = history.leaders.filter(({ ended }) => ended && ended.seq > invoked.seq && ended.seq < returned.seq);
     if (id !== request.id) complain(`of lease ${request.id} was answered for lease ${id}`);
     else if (ttlSeconds <= 0) {
       if (own.some((life) => existsThroughout(life, invoked, returned))) complain(`heard that lease ${id} is unknown`);
-    } else if (former.some(({ term }) => isRevokedAfter(term, id, invoked))) return;
-    else if (only === undefined) complain(`renewed lease ${id}, which was not there`);
+    } else if (only === undefined) complain(`renewed lease ${id}, which was not there`);
     else if (own.length === 1) {
-      if (ttlSeconds < only.ttlSeconds && former.length > 0) {
-        const steppedDownAt = Math.min(...former.map(({ ended }) => ended?.at ?? Infinity));
-        promise(only, steppedDownAt + shortest(ttlSeconds), `a last answer at ${steppedDownAt}`);
-      } else if (ttlSeconds !== only.ttlSeconds)
-        complain(`gave lease ${id} ${ttlSeconds} s instead of ${only.ttlSeconds} s`);
+      if (ttlSeconds !== only.ttlSeconds) complain(`gave lease ${id} ${ttlSeconds} s instead of ${only.ttlSeconds} s`);
       promise(only, invoked.at + shortest(only.ttlSeconds), `a keep-alive called at ${invoked.at}`);
     }
-  }
-
-  /** Whether a leader after this term was elected less than an election timeout before the call, and has since revoked the lease for a client. */
-  function isRevokedAfter(term: number, id: bigint, invoked: Stamp): boolean {
-    const election = history.leaders.find((leader) => leader.term > term);
-    if (election === undefined || election.at <= invoked.at - history.facts.electionMs) return false;
-    return (lives.get(id) ?? []).some(({ ended }) => {
-      if (ended === undefined || expiries.has(ended)) return false;
-      return ended.applied.seq > election.seq && ended.applied.seq < invoked.seq;
-    });
   }
 
   function timeToLive({ request, outcome, invoked, returned }: Operation): void {

@@ -213,8 +213,8 @@ export const serverMutants: readonly Mutant[] = [
   {
     name: "renewal-beside-a-checkpoint",
     file: "src/server/member/leases/lease-clock.ts",
-    from: `if (lease.remainingSeconds > 0 || deadline.checkpoint > 0)`,
-    to: `if (lease.remainingSeconds > 0)`,
+    from: `if (lease.remainingSeconds !== 0 || deadline.checkpoint > 0)`,
+    to: `if (lease.remainingSeconds !== 0)`,
     why:
       "A renewal is acknowledged while the remaining time from before it is on its way into the log. The next leader " +
       "counts only that.",
@@ -235,8 +235,8 @@ export const serverMutants: readonly Mutant[] = [
   {
     name: "new-leader-counts-from-zero",
     file: "src/server/member/leases/lease-clock.ts",
-    from: `const seconds = lease.remainingSeconds > 0 ? lease.remainingSeconds : this.ttlSeconds(lease);`,
-    to: `const seconds = lease.remainingSeconds;`,
+    from: `const seconds = secondsAfter(start.previousTerm, lease.remainingSeconds) ?? this.#keptSeconds(lease);`,
+    to: `const seconds = secondsAfter(start.previousTerm, lease.remainingSeconds) ?? 0;`,
     why: "With a new leader, every lease expires after an election timeout.",
     seenBy: ["leases"],
     scenario: ["server/member/leases/lease-clock", "a new leader counts every lease from its election"],

@@ -103,8 +103,8 @@ export const slowLeaderMutants: readonly Mutant[] = [
   {
     name: "lease-clock-runs-during-a-pause",
     file: "src/server/member/leases/lease-keeper.ts",
-    from: "env: this.#workingTime,\n      expiryNow: () => this.#workingTime.expiryNow(),",
-    to: "env: clock,\n      expiryNow: () => clock.now(),",
+    from: "expiryNow: () => this.#stalls.expiryNow(),",
+    to: "expiryNow: () => clock.now(),",
     why: "A paused leader that nobody has replaced revokes the leases whose renewals wait in its sockets.",
     seenBy: ["slow leader"],
     scenario: ["simulator/schedules/leases", "one long pause"],
@@ -112,9 +112,9 @@ export const slowLeaderMutants: readonly Mutant[] = [
   },
   {
     name: "lease-clock-runs-during-blocks",
-    file: "src/server/member/leases/lease-keeper.ts",
-    from: "const LATE_ELECTIONS = 0.1;",
-    to: "const LATE_ELECTIONS = 0.6;",
+    file: "src/server/member/leases/stalls.ts",
+    from: "const STALLED_HEARTBEATS = 2;",
+    to: "const STALLED_HEARTBEATS = 7;",
     why: "A leader whose event loop is blocked again and again ends the leases whose renewals wait for earlier responses.",
     seenBy: ["slow leader"],
     scenario: ["simulator/schedules/leases", "many short blocks"],

@@ -2,6 +2,7 @@
 import { expect, test } from "vitest";
 import { must } from "../../../raft/assert.ts";
 import { PATIENT } from "../../../src/api/call-limits.ts";
+import { errors } from "../../../src/api/errors.ts";
 import { promised } from "../../../src/api/waiter.ts";
 import { type Host, INITIAL_MEMBERS, play } from "../../server/member/lifecycle/timeline/branch-scene.ts";
 import { joining, startAll, tryPut } from "./steps.ts";
@@ -10,6 +11,11 @@ const LEASE = { ID: 7n, TTL: 60 };
 const SHORT_LEASE = { ID: 8n, TTL: 10 };
 
 const grant = ({ server }: Host) => server.propose({ leaseGrant: LEASE }, PATIENT);
+
+/** Resolves with the time-to-live or the error. */
+function renew({ server }: Host, id: bigint): Promise<unknown> {
+  return promised<number>((waiter) => server.leaseKeepAlive(id, PATIENT, waiter)).catch((error) => error);
+}
 
 async function secondsLeft({ server }: Host): Promise<number> {
   return must(await server.leaseTimeToLive(LEASE.ID, false, PATIENT), "the lease").remainingSeconds;
@@ -27,48 +33,81 @@ test("a renewal at a follower extends the lease at the leader", () =>
     const [leader, follower] = await startAll(hosts);
     await grant(leader);
     await sleep(5_000);
-    await promised<number>((waiter) => follower.server.leaseKeepAlive(LEASE.ID, PATIENT, waiter));
+    expect(await renew(follower, LEASE.ID)).toBe(LEASE.TTL);
     expect(await secondsLeft(leader)).toBeGreaterThan(58);
   }));
 
+test("a leader that has just lost its quorum answers no renewal", () =>
+  play([INITIAL_MEMBERS], async (hosts, { sleep }) => {
+    const [leader] = await startAll(hosts);
+    await sleep(3_000);
+    await grant(leader);
+    await leader.server.readBarrier(PATIENT);
+    leader.links("cut");
+    expect(await renew(leader, LEASE.ID)).toBe(errors.noLeader);
+  }));
+
+test("a leader that learns of its successor forwards the renewal, and so sees a revoke", () =>
+  play([INITIAL_MEMBERS], async (hosts, { network, sleep }) => {
+    const [leader, successor, third] = await startAll(hosts);
+    await grant(leader);
+    await sleep(3_000);
+    for (const { number } of [successor, third]) network.cut(number, leader.number);
+    void leader.server.moveLeader(successor.server.memberId, PATIENT).catch(() => undefined);
+    while (!successor.isLeader) await sleep(5);
+    await successor.server.propose({ leaseRevoke: { ID: LEASE.ID } }, PATIENT);
+    const renewal = renew(leader, LEASE.ID);
+    for (const { number } of [successor, third]) network.mend(number, leader.number);
+    expect(await renewal).toBe(0);
+  }));
+
 test.each([
-  ["was killed", 12_400, (leader: Host) => leader.kill()],
-  ["has handed over", 11_000, (leader: Host, next: Host) => leader.server.moveLeader(next.server.memberId, PATIENT)],
-])("after a leader %s, a lease lives as long as with etcd", (_, expectedMs, replace) =>
+  ["was killed", (leader: Host) => leader.kill()],
+  ["has handed over", (leader: Host, next: Host) => leader.server.moveLeader(next.server.memberId, PATIENT)],
+])("after a leader %s, its successor adds the same time to a lease", (_, replace) =>
   play([INITIAL_MEMBERS], async (hosts, { world, sleep }) => {
     const [leader, follower] = await startAll(hosts);
     await leader.server.propose({ leaseGrant: SHORT_LEASE }, PATIENT);
     await sleep(1_000);
     await replace(leader, follower);
     const livedMs = await lifeOfShortLease(follower, world, () => sleep(50));
-    expect(livedMs).toBeGreaterThan(expectedMs - 100);
-    expect(livedMs).toBeLessThan(expectedMs + 700);
+    expect(livedMs).toBeGreaterThan(12_400);
+    expect(livedMs).toBeLessThan(13_200);
   }),
 );
 
-test("a failover that has saved no time adds none to a lease", () =>
-  play([INITIAL_MEMBERS, "--pre-vote=false"], async (hosts, { world, sleep }) => {
-    const [leader, ...followers] = await startAll(hosts);
-    await leader.server.propose({ leaseGrant: SHORT_LEASE }, PATIENT);
-    await sleep(1_000);
-    leader.kill();
-    const killedAt = world.now;
-    while (!followers.some(({ isLeader }) => isLeader)) await sleep(10);
-    const savedMs = Math.max(0, killedAt + 1_500 - world.now);
-    expect(await lifeOfShortLease(followers[0], world, () => sleep(50))).toBeLessThan(11_700 + savedMs);
+test("a long lease keeps its age through quick changes of the leader and a restart of all members, until it is renewed", () =>
+  play([INITIAL_MEMBERS], async (hosts, { sleep }) => {
+    const members = await startAll(hosts);
+    const [first, second, third] = members;
+    await first.server.propose({ leaseGrant: { ...LEASE, TTL: 900 } }, PATIENT);
+    await sleep(330_000);
+    await first.server.moveLeader(second.server.memberId, PATIENT);
+    await sleep(500);
+    for (const host of members) host.kill();
+    await startAll(hosts);
+    expect(await secondsLeft(third)).toBeGreaterThan(570);
+    expect(await secondsLeft(third)).toBeLessThan(610);
+
+    expect(await renew(third, LEASE.ID)).toBe(900);
+    for (const host of members) host.kill();
+    await startAll(hosts);
+    expect(await secondsLeft(third)).toBeGreaterThan(890);
   }));
 
-test("a lease does not age during one long pause", () =>
+test("a lease that runs out during one long pause can be renewed after it, and otherwise ends an election timeout later", () =>
   play(joining(1), async ([host], { world, sleep }) => {
     host.start();
     await host.serves();
     await grant(host);
-    world.hold(must(host.pod.process, "a process"), 12_000);
-    await sleep(12_001);
-    expect(await secondsLeft(host)).toBeGreaterThan(58);
+    await host.server.propose({ leaseGrant: SHORT_LEASE }, PATIENT);
+    world.hold(must(host.pod.process, "a process"), 70_000);
+    await sleep(70_800);
+    expect(await renew(host, LEASE.ID)).toBe(LEASE.TTL);
+    expect(await lifeOfShortLease(host, world, () => sleep(50))).toBeLessThan(1_000);
   }));
 
-test("during many short blocks, a dead lease ends a few blocks late, and no later", () =>
+test("during many short blocks, a dead lease ends about an election timeout late, and no later", () =>
   play(joining(1), async ([host], { world, sleep }) => {
     host.start();
     await host.serves();
@@ -78,7 +117,7 @@ test("during many short blocks, a dead lease ends a few blocks late, and no late
     };
     await host.server.propose({ leaseGrant: SHORT_LEASE }, PATIENT);
     const livedMs = await lifeOfShortLease(host, world, block);
-    expect(livedMs).toBeGreaterThan(11_000);
+    expect(livedMs).toBeGreaterThan(10_900);
     expect(livedMs).toBeLessThan(12_500);
   }));
 
@@ -102,10 +141,11 @@ test.each([
   }),
 );
 
-test("a leader that cannot apply a committed entry shows that in its status, and its leases do not age", () =>
+test("a leader that cannot apply a committed entry shows that in its status, and its leases do not expire", () =>
   play([INITIAL_MEMBERS, "--election-timeout=10000"], async (hosts, { world, sleep }) => {
     const [leader] = await startAll(hosts);
-    await grant(leader);
+    await leader.server.propose({ leaseGrant: SHORT_LEASE }, PATIENT);
+    await sleep(11_000);
     const { appliedIndex } = leader.server.state;
     leader.pod.diskState.stalledUntil = world.now + 8_000;
     const writing = tryPut(leader, "key");
@@ -113,18 +153,19 @@ test("a leader that cannot apply a committed entry shows that in its status, and
     expect(leader.server.status().raftIndex).toBeGreaterThan(appliedIndex);
     expect(leader.server.status().raftAppliedIndex).toBe(appliedIndex);
     await writing;
-    expect(await secondsLeft(leader)).toBeGreaterThan(56);
+    expect(await renew(leader, SHORT_LEASE.ID)).toBe(SHORT_LEASE.TTL);
   }));
 
-test("leases do not age while the leader is not ready, because a balancer would let no renewal through", () =>
+test("leases do not expire while the leader is not ready, because a balancer would let no renewal through", () =>
   play([INITIAL_MEMBERS], async (hosts, { world, sleep }) => {
     const [leader, ...followers] = await startAll(hosts);
-    await grant(leader);
+    await leader.server.propose({ leaseGrant: { ...LEASE, TTL: 20 } }, PATIENT);
     for (const { pod } of followers) pod.diskState.stalledUntil = world.now + 40_000;
     void tryPut(leader, "key");
     await sleep(39_000);
     expect(leader.server.service.whyUnready).toContain("commits nothing");
-    await sleep(2_000);
+    while (leader.server.service.whyUnready !== undefined) await sleep(10);
+    await sleep(700);
     expect(leader.isLeader).toBe(true);
-    expect(await secondsLeft(leader)).toBeGreaterThan(49);
+    expect(await renew(leader, LEASE.ID)).toBe(20);
   }));

@@ -48,9 +48,9 @@ export class SettingsCheck implements Part {
 
   /** Serves SETTINGS. */
   answer(): SettingsAnswer {
-    const { env, config, memberId } = this.#replicator;
+    const { env, memberId } = this.#replicator;
     const settings = Object.fromEntries(this.own());
-    return { member: hexId(memberId), settings, electionMs: config.electionMs, now: env.wallClock() };
+    return { member: hexId(memberId), settings, now: env.wallClock() };
   }
 
   ticked(): void {

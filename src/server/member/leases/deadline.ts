@@ -1,4 +1,5 @@
 import type { Queued } from "../../../platform/due-queue.ts";
+import type { Lease } from "../../state/machine.ts";
 
 /** What the leader knows about the time of one lease. */
 export interface Deadline extends Queued {
@@ -13,6 +14,14 @@ export interface Deadline extends Queued {
   renewals: number;
   /** The number of the last checkpoint that the log may still get. 0 if a later entry has certainly removed it. */
   checkpoint: number;
+}
+
+/**
+ * The time-to-live that every leader gives a lease. The minimum of one leader is not promised, because the next leader may have a
+ * lower one. No minimum is below a second, and a grant through etcd can put less than that into the log.
+ */
+export function promisedSeconds({ ttlSeconds }: Lease): number {
+  return Math.max(ttlSeconds, 1);
 }
 
 export function hasExpired({ expiresAt, renewals }: Deadline, now: number): boolean {

@@ -3,6 +3,7 @@ import type { Env } from "../../../platform/env.ts";
 import { Job } from "../../../platform/scheduling/job.ts";
 import type { Replicator } from "../../replication/replicator.ts";
 import type { Scope } from "../../replication/scope.ts";
+import { markedCheckpoint } from "./checkpoint-marks.ts";
 import type { LeaseClock } from "./lease-clock.ts";
 import { leaseGuard } from "./lease-guard.ts";
 
@@ -13,6 +14,7 @@ export class LeaseCheckpoints {
   readonly #replicator: Replicator;
   readonly #clock: LeaseClock;
   readonly #env: Env;
+  #term: Scope | undefined;
 
   constructor(replicator: Replicator, clock: LeaseClock, env: Env) {
     this.#replicator = replicator;
@@ -21,16 +23,20 @@ export class LeaseCheckpoints {
   }
 
   lead(term: Scope): void {
-    const { config, log } = this.#replicator;
-    term.child(this.#env).every(config.limits.leaseCheckpointScanMs, () =>
-      this.#store(term).catch((error: unknown) => {
-        if (error === errors.notLeader || error === errors.stopped) return;
-        log.warn({ error: String(error) }, "failed to store the remaining time of leases");
-      }),
-    );
+    this.#term = term;
+    term.child(this.#env).every(this.#replicator.config.limits.leaseCheckpointScanMs, () => this.store());
   }
 
-  async #store(term: Scope): Promise<void> {
+  /** Stores the checkpoints that are due. Never rejects. */
+  async store(): Promise<void> {
+    if (this.#term === undefined) return;
+    await this.#storeIn(this.#term).catch((error: unknown) => {
+      if (error === errors.notLeader || error === errors.stopped) return;
+      this.#replicator.log.warn({ error: String(error) }, "failed to store the remaining time of leases");
+    });
+  }
+
+  async #storeIn(term: Scope): Promise<void> {
     const { config, machine } = this.#replicator;
     // Before 3.6, members do not store checkpoints on disk. After a restart, a member would forget a checkpoint that others still
     // have, and would not remove it for a renewal.
@@ -49,8 +55,12 @@ export class LeaseCheckpoints {
 
   async #propose(ids: readonly bigint[]): Promise<void> {
     const { config, role } = this.#replicator;
-    const checkpoints = this.#clock.createCheckpoints(ids, config.limits.leaseCheckpointSeconds);
-    if (checkpoints.length === 0) return;
+    const plain = this.#clock.createCheckpoints(ids, config.limits.leaseCheckpointSeconds);
+    if (plain.length === 0) return;
+    const checkpoints =
+      config.leaseCheckpoints === "as etcd"
+        ? plain
+        : plain.map(({ ID, remainingTTL }) => ({ ID, remainingTTL: markedCheckpoint(remainingTTL, role.term) }));
     const guard = leaseGuard(
       this.#replicator,
       role.term,

@@ -4,7 +4,6 @@ import type { Waiter } from "../../../api/waiter.ts";
 import { DueQueue } from "../../../platform/due-queue.ts";
 import type { Env, Timer } from "../../../platform/env.ts";
 import type { Observer } from "../../../platform/metrics/observer.ts";
-import { microtask } from "../../../platform/microtask.ts";
 import { Job } from "../../../platform/scheduling/job.ts";
 import type { Meter, Sliced } from "../../../platform/scheduling/meter.ts";
 import type { Limits } from "../../config/limits.ts";
@@ -12,14 +11,14 @@ import type { Scope } from "../../replication/scope.ts";
 import type { Lease, LeaseFact, Leases } from "../../state/machine.ts";
 import { sortInSlices } from "../../state/slices.ts";
 import { AwaitedRevokes } from "./awaited-revokes.ts";
-import { type Deadline, hasExpired, restart } from "./deadline.ts";
+import { secondsAfter } from "./checkpoint-marks.ts";
+import { type Deadline, hasExpired, promisedSeconds, restart } from "./deadline.ts";
 import { ExpirySpread } from "./expiry-spread.ts";
-import type { LastAnswers } from "./last-answers.ts";
 import { RenewalGroups } from "./renewal-groups.ts";
 
 export interface LeaseClockDeps {
   readonly env: Pick<Env, "now" | "scheduler">;
-  /** The time with which deadlines are compared. It is behind `env.now()` while renewals are delayed (working-time.ts). */
+  /** The time with which deadlines are compared. It is behind `env.now()` while renewals are delayed (stalls.ts). */
   readonly expiryNow: () => number;
   readonly scope: Scope;
   readonly leases: Leases;
@@ -28,7 +27,6 @@ export interface LeaseClockDeps {
   readonly minTtlSeconds: number;
   /** Resolves when a quorum has confirmed, after the call, that this member leads. Rejects otherwise. */
   readonly confirmLeadership: () => Promise<void>;
-  readonly lastAnswers: Pick<LastAnswers, "covers" | "add">;
   /**
    * Proposes LeaseRevoke, which only this member may append, as the leader of this term. Resolves when the revoke is
    * applied. Rejects if it was not applied or its outcome is unknown.
@@ -46,10 +44,18 @@ export interface LeaseClockDeps {
 interface Start {
   /** The time from which the leases count. */
   readonly at: number;
+  /** The term whose checkpoints are valid (checkpoint-marks.ts). */
+  readonly previousTerm: number | undefined;
   /** The leases that follow. */
   readonly ids: Iterator<bigint, void>;
   readonly spread: ExpirySpread | undefined;
 }
+
+/**
+ * A new leader adds this many election timeouts to each lease, so that clients have time to reach it. It must be at least 1,
+ * because a leader of Quorate 0.7 relies on that.
+ */
+const ADDED_ELECTIONS = 2.5;
 
 /** With at least this many leases, a new leader spreads their expiry over time (L-9). */
 const SPREAD_FROM = 1000;
@@ -59,14 +65,14 @@ const SPREAD_PER_SECOND = 750;
  * Tracks the expiry of leases. Only the leader does that (L-8, L-9). Deadlines are not replicated. The exception is a
  * checkpoint of the remaining time, which the next leader uses; a renewal removes it (L-10).
  *
- * The time-to-live on a leader starts when the grant is applied, when a renewal is answered, or one election timeout after
+ * The time-to-live on a leader starts when the grant is applied, when a renewal is answered, or shortly after
  * the leader's own election. So a lease never ends early, even if an old leader A answers a renewal while B leads:
  * 1. The renewal arrives at A.
  * 2. A quorum confirms that A leads. So B is elected after step 1.
  * 3. A answers. B counts the full time-to-live from its own election.
  *
  * A follower that forwards a renewal confirms A by that. B is then elected after the client has sent the renewal, which is
- * the time from which the client counts. A leader that steps down may answer without step 2 (last-answers.ts).
+ * the time from which the client counts.
  *
  * The leader proposes the revoke of an expired lease only after a quorum has confirmed, after the expiry, that it leads.
  * That alone is not enough:
@@ -104,16 +110,10 @@ export class LeaseClock {
 
   constructor(deps: LeaseClockDeps) {
     this.#deps = deps;
-    this.#groups = new RenewalGroups(deps.lastAnswers, {
+    this.#groups = new RenewalGroups({
       confirmed: ({ id, waiter, held }) => {
         this.#release(held);
         this.#answer(id, waiter);
-      },
-      unconfirmed: ({ id, waiter, held }, lateSeconds) => {
-        this.#release(held);
-        const ttlSeconds = this.lastAnswer(id, lateSeconds);
-        // The node first sends and writes what its current turn produced.
-        microtask(() => (ttlSeconds === undefined ? waiter.fail(errors.notLeader) : waiter.succeed(ttlSeconds)));
       },
       failed: ({ waiter, held }, error) => {
         this.#release(held);
@@ -126,23 +126,22 @@ export class LeaseClock {
     return this.#deadlines !== undefined;
   }
 
-  /** The time-to-live after a renewal by this member (L-1). */
-  ttlSeconds(lease: { readonly ttlSeconds: number }): number {
+  /** The time for which this member keeps a lease after a renewal (L-1). */
+  #keptSeconds(lease: Pick<Lease, "ttlSeconds">): number {
     return Math.max(lease.ttlSeconds, this.#deps.minTtlSeconds);
   }
 
   /**
    * Starts all deadlines anew (L-9). Called when this leader has applied its first entry, so that it knows all leases. It
    * takes several turns of the event loop if there are many. The deadline of a lease that is needed earlier starts then.
-   * All leases get `extraMs` beyond the election timeout.
    */
-  promote(term: number, extraMs = 0): void {
+  promote(term: number, previousTerm?: number): void {
     const { env, leases, electionMs } = this.#deps;
     this.#term = term;
     this.#deadlines = new Map();
     this.#queue = new DueQueue();
     const spread = leases.size >= SPREAD_FROM ? new ExpirySpread(SPREAD_PER_SECOND) : undefined;
-    this.#start = { at: env.now() + electionMs + extraMs, ids: leases.unsortedIds(), spread };
+    this.#start = { at: env.now() + ADDED_ELECTIONS * electionMs, previousTerm, ids: leases.unsortedIds(), spread };
     void new Job(env.scheduler.lanes.leases).run((meter) => this.#startAll(meter));
     this.#scheduleScan();
   }
@@ -164,7 +163,7 @@ export class LeaseClock {
     if (known !== undefined || start === undefined) return known;
     const lease = this.#deps.leases.get(id);
     if (lease === undefined) return undefined;
-    const seconds = lease.remainingSeconds > 0 ? lease.remainingSeconds : this.ttlSeconds(lease);
+    const seconds = secondsAfter(start.previousTerm, lease.remainingSeconds) ?? this.#keptSeconds(lease);
     const expiresAt = start.at + seconds * 1000;
     return this.#set(id, lease, start.spread?.delayed(expiresAt) ?? expiresAt);
   }
@@ -172,7 +171,7 @@ export class LeaseClock {
   #set(id: bigint, lease: Pick<Lease, "ttlSeconds">, expiresAt: number): Deadline {
     const before = this.#deadlines?.get(id);
     if (before !== undefined) this.#queue.remove(before);
-    const ttlMs = this.ttlSeconds(lease) * 1000;
+    const ttlMs = this.#keptSeconds(lease) * 1000;
     const deadline: Deadline = { id, ttlMs, expiresAt, retryAt: 0, renewals: 0, checkpoint: 0, at: 0, place: 0 };
     this.#deadlines?.set(id, deadline);
     this.#queue.add(deadline, expiresAt);
@@ -193,7 +192,7 @@ export class LeaseClock {
     if (deadlines === undefined) return;
     // Checkpoints are only for later leaders. They come from the deadlines of this one, which renewals may have extended (L-10).
     for (const fact of facts) {
-      if (fact.kind === "granted") this.#set(fact.id, fact, this.#deps.env.now() + this.ttlSeconds(fact) * 1000);
+      if (fact.kind === "granted") this.#set(fact.id, fact, this.#deps.env.now() + this.#keptSeconds(fact) * 1000);
       if (fact.kind !== "revoked") continue;
       const deadline = deadlines.get(fact.id);
       deadlines.delete(fact.id);
@@ -232,18 +231,12 @@ export class LeaseClock {
       this.#awaited.add(deadline);
       return undefined;
     }
-    if (lease.remainingSeconds > 0 || deadline.checkpoint > 0) {
+    if (lease.remainingSeconds !== 0 || deadline.checkpoint > 0) {
       if (!this.#removals.has(deadline)) this.#startRemoval(deadline);
       return undefined;
     }
     observer.leasesRenewed++;
-    return this.ttlSeconds(lease);
-  }
-
-  /** Like `answerNow`, for a covered renewal. A lease that this leader does not know may have been granted by the next one. */
-  lastAnswer(id: bigint, lateSeconds: number): number | undefined {
-    const ttlSeconds = (this.answerNow(id) ?? 0) - lateSeconds;
-    return ttlSeconds > 0 ? ttlSeconds : undefined;
+    return promisedSeconds(lease);
   }
 
   /** Keeps the leases from expiring while their renewals wait for `work`. */
@@ -362,6 +355,7 @@ export class LeaseClock {
    * the meter is spent.
    */
   *withoutCheckpoint(seconds: number, meter: Meter): Generator<bigint | undefined, void, undefined> {
+    yield* this.#startAll(meter);
     for (const id of this.#deadlines?.keys() ?? []) {
       meter.visited(0);
       if (meter.isSpent) yield undefined;
@@ -390,7 +384,7 @@ export class LeaseClock {
     const lease = this.#deps.leases.get(id);
     const leftMs = (this.#deadlines?.get(id)?.expiresAt ?? 0) - this.#deps.env.now();
     if (lease === undefined || leftMs <= 0) return 0;
-    return (lease.remainingSeconds > 0 ? lease.remainingSeconds : this.ttlSeconds(lease)) - leftMs / 1000;
+    return (secondsAfter(this.#term, lease.remainingSeconds) ?? this.#keptSeconds(lease)) - leftMs / 1000;
   }
 
   /** Revokes expired leases now instead of at the next scan. Resolves when each is revoked, or its revoke has failed. */

@@ -9,7 +9,7 @@ import { waitUntilApplied } from "../../replication/applied-wait.ts";
 import type { Scope } from "../../replication/scope.ts";
 import type { Leases } from "../../state/machine.ts";
 import { ClientRenewals, type ClientRenewalsDeps } from "./client-renewals.ts";
-import type { LastAnswer, LastAnswers } from "./last-answers.ts";
+import { promisedSeconds } from "./deadline.ts";
 import { FIRST_RETRY_MS, isFinal, LeaderCalls, type LeaderCallsDeps, leadersAnswer, RETRY_MS } from "./leader-calls.ts";
 import { TIME_TO_LIVE } from "./lease-questions.ts";
 import { ASK_AGAIN } from "./renewal-batch.ts";
@@ -17,7 +17,6 @@ import { ASK_AGAIN } from "./renewal-batch.ts";
 export interface LeaseRequestsDeps extends LeaderCallsDeps, ClientRenewalsDeps {
   readonly leases: Leases;
   readonly confirmLeadership: () => Promise<void>;
-  readonly lastAnswers: Pick<LastAnswers, "covers" | "add">;
   readonly commitIndex: () => number;
 }
 
@@ -77,33 +76,22 @@ export class LeaseRequests {
 
   /** Serves a batch of a follower (renewal-batch.ts). Rejects with errors.notLeader if this member does not lead. */
   async renewAllHere(ids: readonly bigint[], headers: HttpHeaders): Promise<number[]> {
-    const { clock } = this.#deps;
-    const lastOutcomes = this.#calls.confirms(headers) ? undefined : await this.#confirmFor(ids);
-    return lastOutcomes ?? this.#renewAll(ids, (id) => clock.answerNow(id));
-  }
-
-  #renewAll(ids: readonly bigint[], answer: (id: bigint) => number | undefined): number[] {
     const { clock, changeIndex, appliedIndex } = this.#deps;
+    if (!this.#calls.confirms(headers)) await this.#confirmFor(ids);
     if (!clock.leading) throw errors.notLeader;
     return ids.map((id) => {
       clock.extend(id);
-      return changeIndex(id) > appliedIndex() ? ASK_AGAIN : (answer(id) ?? ASK_AGAIN);
+      return changeIndex(id) > appliedIndex() ? ASK_AGAIN : (clock.answerNow(id) ?? ASK_AGAIN);
     });
   }
 
-  /** Resolves with undefined when this leader is confirmed, or with its last answers if it steps down before that. */
-  async #confirmFor(ids: readonly bigint[]): Promise<number[] | undefined> {
-    const { clock, lastAnswers } = this.#deps;
+  async #confirmFor(ids: readonly bigint[]): Promise<void> {
+    const { clock } = this.#deps;
     if (!clock.leading) throw errors.notLeader;
     if (this.#unconfirmed + ids.length > MAX_UNCONFIRMED) throw errors.tooManyRequests;
     this.#unconfirmed += ids.length;
     try {
-      const confirmed = this.#deps.confirmLeadership();
-      return await new Promise((resolve, reject) => {
-        const answerLast: LastAnswer = (late) => resolve(this.#renewAll(ids, (id) => clock.lastAnswer(id, late)));
-        if (lastAnswers.covers) lastAnswers.add(confirmed, answerLast);
-        clock.keptDuring(ids, confirmed).then(() => resolve(undefined), reject);
-      });
+      await clock.keptDuring(ids, this.#deps.confirmLeadership());
     } finally {
       this.#unconfirmed -= ids.length;
     }
@@ -128,7 +116,7 @@ export class LeaseRequests {
     const remainingSeconds = clock.remainingSeconds(id);
     if (remainingSeconds === undefined) throw errors.notLeader;
     const keys = withKeys ? lease.keys.toArray() : [];
-    return { remainingSeconds, grantedSeconds: clock.ttlSeconds(lease), keys };
+    return { remainingSeconds, grantedSeconds: promisedSeconds(lease), keys };
   }
 
   /** Waits until this leader has applied the entry. Rejects soon if it cannot (L-13). */

@@ -41,7 +41,6 @@ export function leaseClock(deps: { env: Env } & Pick<LeaseClockDeps, "leases"> &
     electionMs: 1_000,
     minTtlSeconds: 2,
     confirmLeadership: unexpected,
-    lastAnswers: { covers: false, add: () => undefined },
     revoke: unexpected,
     dropCheckpoint: unexpected,
     onRevokeFailed: () => undefined,

@@ -3,6 +3,7 @@ import { errors } from "../../../../src/api/errors.ts";
 import { promised } from "../../../../src/api/waiter.ts";
 import { Meter } from "../../../../src/platform/scheduling/meter.ts";
 import { DEFAULT_LIMITS } from "../../../../src/server/config/limits.ts";
+import { markedCheckpoint } from "../../../../src/server/member/leases/checkpoint-marks.ts";
 import type { LeaseClock } from "../../../../src/server/member/leases/lease-clock.ts";
 import { sleep } from "../../../../src/server/replication/timers.ts";
 import { FakeEnv } from "../../../support/fake-env.ts";
@@ -75,10 +76,11 @@ describe("L-8: expiry on the leader", () => {
     leases.grant(7n, -5);
     clock.promote(TERM);
     grant(8n, 1);
-    expect([await renew(7n), await renew(8n)]).toEqual([2, 2]);
+    // The next leader may have a lower minimum.
+    expect([await renew(7n), await renew(8n)]).toEqual([1, 1]);
     await env.advance(1_999);
     expect(revoked).toEqual([]);
-    await env.advance(2_000);
+    await env.advance(3_000);
     expect(revoked.map(({ id }) => id)).toEqual([8n, 7n]);
   });
 
@@ -182,7 +184,7 @@ describe("L-4: renewal", () => {
     expect([renewal.state, clock.remainingSeconds(7n), [...terms]]).toEqual([60, 60, [TERM]]);
     clock.demote();
     clock.promote(TERM + 1);
-    expect(clock.remainingSeconds(7n)).toBe(61);
+    expect(clock.remainingSeconds(7n)).toBe(62);
   });
 
   test("a late renewal does not wait for thousands of other expired leases, and no lease is revoked twice", async () => {
@@ -280,12 +282,12 @@ describe("L-4: renewal", () => {
   });
 });
 
-test("L-9: a new leader counts every lease from its election, plus an election timeout", async () => {
+test("L-9: a new leader counts every lease from its election, plus 2.5 election timeouts", async () => {
   leases.grant(7n, 5);
   leases.grant(8n, 100, 3);
   await env.advance(60_000);
   clock.promote(TERM);
-  await env.advance(3_900);
+  await env.advance(5_400);
   expect(revoked).toEqual([]);
   await env.advance(600);
   expect(revoked.map(({ id }) => id)).toEqual([8n]);
@@ -318,14 +320,14 @@ describe("with many leases", () => {
     expect(await renewed).toBe(100);
     expect(clock.remainingSeconds(last - 2n)).toBeUndefined();
     const remaining = unsliced((meter) => clock.idsByExpiry(meter))?.map((id) => clock.remainingSeconds(id)) ?? [];
-    expect([remaining.length, remaining[0]]).toEqual([MANY - 1, 101]);
+    expect([remaining.length, remaining[0]]).toEqual([MANY - 1, 102]);
     expect(remaining.filter((seconds, at) => seconds === remaining[at + 750])).toEqual([]);
   });
 
   test("a list that is requested before all deadlines have started is complete; at most 750 expire per second, none early", () => {
     elect(3_000, 5);
     const remaining = unsliced((meter) => clock.idsByExpiry(meter))?.map((id) => clock.remainingSeconds(id));
-    expect(remaining).toEqual([6, 7, 8, 9].flatMap((seconds) => Array(750).fill(seconds)));
+    expect(remaining).toEqual([7, 8, 9, 10].flatMap((seconds) => Array(750).fill(seconds)));
   });
 
   test("a leader that is deposed before all deadlines have started does not start the others", async () => {
@@ -371,6 +373,22 @@ describe("L-10: checkpoints for the next leader", () => {
     await renew(8n);
     await env.advance(200_500);
     expect(checkpoints()).toEqual([{ ID: 7n, remainingTTL: 600 }]);
+  });
+
+  test.each([
+    ["the previous leader", TERM, 302],
+    ["an earlier leader, after which a leader of etcd may have renewed the lease,", TERM + 1, 902],
+    ["a cluster whose members may not have stored its removal", undefined, 902],
+  ])("a marked checkpoint of %s leaves the new leader these seconds", (_, previousTerm, seconds) => {
+    leases.grant(9n, 900, markedCheckpoint(300, TERM));
+    clock.promote(TERM + 2, previousTerm);
+    expect(clock.remainingSeconds(9n)).toBe(seconds);
+  });
+
+  test("a marked checkpoint is exact for the longest lease in a late term", () => {
+    leases.grant(9n, 9_000_000_000, markedCheckpoint(8_999_999_700, 123_999_999));
+    clock.promote(124_000_000, 123_999_999);
+    expect(clock.remainingSeconds(9n)).toBe(8_999_999_702);
   });
 
   test("a renewal is answered when no checkpoint from before it can follow in the log", async () => {

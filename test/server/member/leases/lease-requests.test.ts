@@ -3,7 +3,6 @@ import type { SoftState } from "../../../../raft/types.ts";
 import { type CallLimits, PATIENT } from "../../../../src/api/call-limits.ts";
 import { errors } from "../../../../src/api/errors.ts";
 import { promised } from "../../../../src/api/waiter.ts";
-import type { LastAnswer } from "../../../../src/server/member/leases/last-answers.ts";
 import { RETRY_MS } from "../../../../src/server/member/leases/leader-calls.ts";
 import type { LeaseClock } from "../../../../src/server/member/leases/lease-clock.ts";
 import { RENEWALS } from "../../../../src/server/member/leases/lease-questions.ts";
@@ -39,9 +38,6 @@ let dropCheckpoint: () => Promise<void>;
 let roundTripMs: number | undefined;
 /** The term in which the follower and the leader are a majority. */
 let confirmingTerm: number | undefined;
-let lastAnswers: { covers: boolean; add: (confirmed: Promise<void>, answer: LastAnswer) => void };
-/** What the leader calls when it steps down. */
-let atStepDown: LastAnswer[];
 
 beforeEach(() => {
   env = new FakeEnv();
@@ -52,8 +48,6 @@ beforeEach(() => {
   asked = [];
   roundTripMs = undefined;
   confirmingTerm = undefined;
-  atStepDown = [];
-  lastAnswers = { covers: false, add: (_, answer) => void atStepDown.push(answer) };
   confirm = async () => undefined;
   dropCheckpoint = () => Promise.reject(new Error("no lease has a checkpoint"));
   seen = { role: "follower", term: 2, leader: LEADER };
@@ -62,7 +56,6 @@ beforeEach(() => {
     env,
     leases,
     confirmLeadership: () => confirm(),
-    lastAnswers,
     revoke: async (id) => void revoked.push(id),
     dropCheckpoint: () => dropCheckpoint(),
   });
@@ -91,7 +84,6 @@ function requestsOf(ownClock: LeaseClock, softState: () => SoftState): LeaseRequ
     },
     softState,
     confirmLeadership: () => confirm(),
-    lastAnswers,
     memberId: 0xf2n,
     isConfirmedBy: (id, term) => id === 0xf2n && term === confirmingTerm,
     commitIndex: () => commitIndex,
@@ -215,45 +207,6 @@ describe("a leader whose renewal is not confirmed", () => {
     expect(told).toBe(0);
     await env.settle();
     expect(told).toBe(1);
-  });
-});
-
-describe.each(["leader", "follower"])("a leader that steps down, with a renewal of a client of the %s", (role) => {
-  beforeEach(() => {
-    confirm = () => new Promise(() => undefined);
-    dropCheckpoint = () => Promise.reject(errors.notLeader);
-    lastAnswers.covers = true;
-    grant(7n, 60);
-  });
-
-  async function lastAnswer(id = 7n, meanwhile = (): unknown => undefined): Promise<unknown> {
-    const renewal = track(keepAlive(role === "leader" ? leader : follower, id));
-    await env.advance(1_500);
-    expect(renewal.state).toBe("waiting");
-    meanwhile();
-    for (const answer of atStepDown) answer(2);
-    clock.demote();
-    await env.settle();
-    return renewal.state;
-  }
-
-  test("answers it if it is covered, without the seconds since the end of the cover", async () => {
-    expect(await lastAnswer()).toBe(58);
-  });
-
-  test("does not answer it if it was not covered when it arrived", async () => {
-    lastAnswers.covers = false;
-    expect(await lastAnswer(7n, () => Object.assign(lastAnswers, { covers: true }))).toBe("waiting");
-  });
-
-  test("does not answer it if the next leader may count from a checkpoint", async () => {
-    expect(await lastAnswer(7n, () => expect(clock.createCheckpoints([7n], 1)).toHaveLength(1))).toBe("waiting");
-  });
-
-  test("does not answer it if the lease had expired, or is unknown", async () => {
-    await env.advance(61_000);
-    const unknown = track(keepAlive(role === "leader" ? leader : follower, 8n));
-    expect([await lastAnswer(), unknown.state]).toEqual(["waiting", "waiting"]);
   });
 });
 
