@@ -155,7 +155,7 @@ test("the warning says if the disk limits the quota, and if current data leaves 
     const all = { sizeInUse, quota: 1e9, measured: { quorate: { ...QUORATE, history: { disk: history, memory: 0 } } } };
     return JSON.stringify(diagnose({ all, changed: { a: { metrics: new Metrics(info.join("")) } } }).problems);
   };
-  expect(warning(2e9, 0.2)).toMatch(/what fits on its disk.*there is no alarm.*more free space/);
+  expect(warning(2e9, 0.2)).toMatch(/what fits on its disk.*NOSPACE stops all puts.*more free space/);
   expect(warning(1e9, 0.2)).toContain("(--quota-backend-bytes)");
   const crowded = [
     warning(1e9, 0.2),
@@ -164,6 +164,16 @@ test("the warning says if the disk limits the quota, and if current data leaves 
     warning(1e9, undefined, 9.2e8),
   ];
   expect(crowded.map((text) => text.includes("compactions become frequent"))).toEqual([false, true, false, true]);
+});
+
+test("the small disk of one member is no reason to compact the history of all", () => {
+  const metrics = new Metrics('quorate_setting_info{member="a",setting="quota-backend-bytes",value="2000000000"} 1\n');
+  const { problems } = diagnose({
+    changed: { a: { metrics, vitals: vitalsOf("a", NOW, { sizeInUse: 9e8, quota: 1e9 }) } },
+  });
+  expect(problems).toMatchObject([{ kind: "quota-nearly-full", nextStep: "Give the disk of m1 more free space." }]);
+  expect(problems[0]?.ifIgnored).toContain("there is no alarm");
+  expect(problems[0]?.command).toBeUndefined();
 });
 
 test("the warning and the alarm say which share is history, and name the setting if the member has it", () => {

@@ -169,21 +169,32 @@ function nearlyFull(evidence: Evidence): Finding | undefined {
   if (worst === undefined) return undefined;
   const { name, vitals } = worst;
   const limit = isLimitedByDisk(worst) ? "what fits on its disk" : "--quota-backend-bytes";
-  const ifAlone =
-    isLimitedByDisk(worst) && evidence.voters.length > evidence.majority
-      ? ` If a majority has room without ${name}, there is no alarm, and ${name} stops when its disk is full.`
-      : "";
   // Another program can take so much of the disk that the quota falls far below the store.
   const isOver = shareOf(vitals) > 1;
-  return {
+  const uses = `It uses ${sizeText(usedOf(vitals))} of ${sizeText(vitals.quota ?? 0)} (${limit}), including the history.`;
+  const when = isOver ? "" : forecast(evidence, worst, shareOf);
+  const finding = {
     kind: "quota-nearly-full",
     severity: "warning",
     title: `The store of ${name} takes ${isOver ? "more than" : `${percent(shareOf(vitals))} of`} its quota`,
-    meaning: `It uses ${sizeText(usedOf(vitals))} of ${sizeText(vitals.quota ?? 0)} (${limit}), including the history.${aboutHistory(worst, "disk")}${aboutCrowding(worst, "disk")}`,
-    ifIgnored: `${refusedWrites(full)}${ifAlone}${isOver ? "" : forecast(evidence, worst, shareOf)}`,
-    ...makeRoom(evidence, worst),
     manual: QUOTA,
     members: namesOf(full),
+  } as const;
+  const otherVoters = evidence.voters.length - full.filter(({ role }) => role === "voter").length;
+  // The history of the whole cluster is too high a price for the disks of a minority.
+  if (full.every(isLimitedByDisk) && otherVoters >= evidence.majority) {
+    return {
+      ...finding,
+      meaning: uses,
+      ifIgnored: `At 100 %, there is no alarm. ${name} falls behind when its disk is full, and the others continue.${when}`,
+      nextStep: `Give the disk of ${name} more free space.`,
+    };
+  }
+  return {
+    ...finding,
+    meaning: `${uses}${aboutHistory(worst, "disk")}${aboutCrowding(worst, "disk")}`,
+    ifIgnored: `${refusedWrites(full)}${when}`,
+    ...makeRoom(evidence, worst),
   };
 }
 
