@@ -128,7 +128,7 @@ export const SUITES: Readonly<Record<string, Suite>> = {
   runtimes: { tier: "release", files: ["client/runtimes.release"], tools: ["bun", "deno"], cores: 1 },
   programs: { tier: "release", rest: "*.release", tools: [...CLUSTER, "age", "prometheus", "seaweedfs"], cores: 1 },
 
-  seeds: { tier: "soak", command: "npm run simulate -- --minutes MINUTES", cores: ALL_CORES, share: 0.25 },
+  seeds: { tier: "soak", command: "npm run simulate -- --minutes MINUTES", cores: ALL_CORES, share: 0.2 },
   "join-seeds": {
     tier: "soak",
     command: "npm run simulate -- --join --minutes MINUTES",
@@ -150,6 +150,12 @@ export const SUITES: Readonly<Record<string, Suite>> = {
   "disaster-seeds": {
     tier: "soak",
     command: "npm run simulate -- --disasters --minutes MINUTES",
+    cores: ALL_CORES,
+    share: 0.05,
+  },
+  "volume-seeds": {
+    tier: "soak",
+    command: "npm run simulate -- --volumes --minutes MINUTES",
     cores: ALL_CORES,
     share: 0.05,
   },
