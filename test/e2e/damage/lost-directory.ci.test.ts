@@ -72,6 +72,15 @@ test("a cluster continues without such a leader, and does not count such a follo
   const ended = once(watch, "error");
   await remove(first.dataDir);
   expect(String(await ended)).toContain(DATA_LOST.message);
+  // JSON clients go on to another member only after a broken connection.
+  const read = (serializable: boolean) =>
+    fetch(`http://${first.endpoint}/v3/kv/range`, {
+      method: "POST",
+      body: JSON.stringify({ key: "YQ==", serializable }),
+    });
+  await expect(read(false)).rejects.toThrow("fetch failed");
+  expect((await read(true)).status).toBe(200);
+  expect(await (await fetch(`http://${first.endpoint}/readyz`)).text()).toContain(DATA_LOST.message);
   const endpoints = [first, ...cluster.others(first)].map(({ endpoint }) => endpoint);
   expect(await finds("data-directory-lost", endpoints)).toMatchObject({ severity: "warning", members: [first.name] });
   await command({ endpoints }, "put", "a", "1");
