@@ -24,8 +24,8 @@ export type Episode = (typeof EPISODES)[number];
 
 /** All times are in election timeouts. A member is fit again five of them after its trouble. */
 const REST = 7;
-/** From the start of the trouble to a new leader. Blocks have to add up first, and they delay the resignation, too. */
-const REPLACED_WITHIN = { disk: 3, loop: 7 };
+/** From the start of the trouble to a new leader. */
+const REPLACED_WITHIN = 3;
 /** In addition, if the transfer fails: its timeout, that of the followers, and an election with a split vote. */
 const FAILED_TRANSFER = 6;
 /** For steps that this scenario only waits for. */
@@ -76,7 +76,7 @@ type SlowLeaderDeps = Simulation & { readonly client: ScriptedClient };
 /**
  * Makes the leader slow in one way after the other, while a client writes and renews leases. Checks that:
  *
- * - the leader is replaced in time if a majority of the others is well, also if its transfer fails;
+ * - a leader with a slow disk is replaced in time if a majority of the others is well, also if its transfer fails;
  * - it does not lead again before it has recovered, while a fit member can;
  * - it stays if no majority is better;
  * - no lease is lost.
@@ -120,19 +120,19 @@ export class SlowLeaders {
     // The shortest sync takes half of the mean.
     const slow = { slowFactor: (random.real(2.5, 4) * electionMs) / syncMs };
     const hanging = { stalledUntil: Infinity };
-    const alone = (within: number): Promise<void> =>
-      members === 1 ? this.#stays(lasts) : this.#isReplaced(leader, within, lasts);
+    const alone = (): Promise<void> => (members === 1 ? this.#stays(lasts) : this.#isReplaced(leader, lasts));
     switch (episode) {
       case "log hangs":
       case "log is slow":
         this.#impair([machine], episode === "log hangs" ? hanging : slow);
-        return await alone(REPLACED_WITHIN.disk);
+        return await alone();
       case "store hangs":
         await this.#fillStage([machine], leader);
-        return await alone(REPLACED_WITHIN.disk);
+        return await alone();
       case "loop is blocked":
         this.#blockRepeatedly(leader);
-        return await alone(REPLACED_WITHIN.loop);
+        await this.#sleep(lasts);
+        return this.#heal();
       case "all logs are slow":
         this.#impair(cluster.machines, random.pick([slow, hanging]));
         return await this.#stays(lasts);
@@ -156,10 +156,10 @@ export class SlowLeaders {
     }
   }
 
-  async #isReplaced(former: Life, within: number, lasts: number): Promise<void> {
+  async #isReplaced(former: Life, lasts: number): Promise<void> {
     const { cluster, network, random, counts } = this.#deps;
     const { preVote, members } = this.#deps.plan;
-    let bound = within;
+    let bound = REPLACED_WITHIN;
     if (preVote && random.chance(0.3)) {
       counts.add("slow leader: its transfer fails");
       network.loses = ({ type }) => type === "MsgTimeoutNow";

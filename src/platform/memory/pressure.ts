@@ -19,7 +19,7 @@ const MAX_CHECK_MS = 1_000;
 const REGROWTH = 0.04;
 /**
  * The same for a full collection, which counts only the growth that remains after a young collection. It blocks the member for
- * tenths of a second, so a leader that repeats it too often has to resign.
+ * tenths of a second, so a leader that repeats it too often delays every request.
  */
 const FULL_REGROWTH = 0.08;
 /** The pause is this many times as long as the collection. */

@@ -425,9 +425,6 @@ function routesOf(
     standing: (request) => cluster.priorities.standings.answer(request),
     service: cluster.service,
     stalls: () => stallsText(replicator),
-    onResigned: (leader, term) => {
-      if (term === replicator.role.term) inbox.onResigned(leader, term);
-    },
     capacity: () => upkeep.disk.answer(),
     receivedFiles: () => replicator.snapshotReceiver.receivedFiles,
     position: () => positionOf(replicator.machine),

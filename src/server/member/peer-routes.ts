@@ -25,7 +25,7 @@ import { VERSION } from "./cluster/cluster-version.ts";
 import { PROMOTION, promotionFailure } from "./cluster/membership.ts";
 import { STANDING, type Standing } from "./cluster/priorities/standing.ts";
 import { HANDSHAKES, type Reconnections } from "./cluster/reconnections.ts";
-import { RESIGNED, resignedLeaderIn, STALLS } from "./cluster/resignation.ts";
+import { STALLS } from "./cluster/resignation.ts";
 import type { SettingsCheck } from "./cluster/settings-check.ts";
 import { type Versions, versionsJson } from "./cluster/versions.ts";
 import { RENEWAL, RENEWALS, TIME_TO_LIVE } from "./leases/lease-questions.ts";
@@ -35,7 +35,7 @@ import { REACH } from "./lifecycle/sites/link-check.ts";
 import { TIMELINE } from "./lifecycle/timeline/report.ts";
 import { type Donation, HEAL_PATH } from "./repair/donor.ts";
 import type { ServiceCheck } from "./service/service-check.ts";
-import { ECHO, LINKS, SERVICE } from "./service/service-questions.ts";
+import { ECHO, SERVICE } from "./service/service-questions.ts";
 import { HASH } from "./upkeep/corruption-check.ts";
 import { CAPACITY, type CapacityAnswer } from "./upkeep/disk-quota.ts";
 import type { KvHash } from "./upkeep/kv-hashes.ts";
@@ -55,9 +55,8 @@ export interface PeerRouteDeps {
   readonly position: () => Position;
   readonly timeline: (question: Buffer) => Promise<PeerHttpAnswer>;
   readonly standing: (request: Buffer) => Standing | undefined;
-  readonly service: Pick<ServiceCheck, "answer" | "testLinks" | "testReach">;
+  readonly service: Pick<ServiceCheck, "answer" | "testReach">;
   readonly stalls: () => string;
-  readonly onResigned: (leader: bigint, term: number) => void;
   readonly capacity: () => Promise<CapacityAnswer>;
   readonly receivedFiles: () => readonly ReceivedFile[];
   readonly donate: (to: bigint, neededIndex?: number) => Promise<Donation>;
@@ -139,12 +138,10 @@ function quorateRoutes(deps: PeerRouteDeps): Route[] {
     serve(TIMELINE, ({ body }) => deps.timeline(body)),
     serve(STANDING, ({ body }) => standingAnswer(deps.standing(body))),
     serve(STALLS, () => text(200, deps.stalls())),
-    serve(RESIGNED, ({ body }) => resignedAnswer(deps, body)),
     serveJson(CAPACITY, () => deps.capacity()),
     serveJson(SETTINGS, () => deps.settings.answer()),
     serveJson(HANDSHAKES, () => deps.reconnections.answer()),
     serveJson(SERVICE, () => deps.service.answer()),
-    serveJson(LINKS, () => deps.service.testLinks()),
     serve(REACH, async ({ body }) => json(JSON.stringify(await deps.service.testReach(body)))),
     serve(ECHO, ({ body }) => ({ status: 200, contentType: "application/octet-stream", body })),
     serve(SNAPSHOT_FORMAT, () => formatAnswer(deps.receivedFiles())),
@@ -170,13 +167,6 @@ function json(body: string, headers: Record<string, string> = {}): PeerHttpAnswe
 
 function wrongMethod(allow: string): PeerHttpAnswer {
   return { ...text(405, "Method Not Allowed"), headers: { Allow: allow } };
-}
-
-function resignedAnswer({ onResigned }: PeerRouteDeps, body: Buffer): PeerHttpAnswer {
-  const leader = resignedLeaderIn(body);
-  if (leader === undefined) return text(400, "the request is not the id and the term of a leader");
-  onResigned(leader.id, leader.term);
-  return text(200, "ok");
 }
 
 function standingAnswer(own: Standing | undefined): PeerHttpAnswer {

@@ -8,7 +8,7 @@ import type { Applied } from "../state/machine.ts";
 import { WatchHub, type WatchLimits } from "../watch/watch-hub.ts";
 
 /**
- * Large values for many watchers can cause one full collection after another, for which a leader would resign. So the history
+ * Large values for many watchers can cause one full collection after another, which delays every request. So the history
  * rests after a turn of this length, for a multiple of that turn.
  */
 const STALL_MS = 100;

@@ -4,7 +4,6 @@ import type { WalDamagedError } from "../../../storage/wal/wal.ts";
 import type { Sliced } from "../../platform/scheduling/meter.ts";
 import type { Applied } from "../state/machine.ts";
 import type { Scope } from "./scope.ts";
-import type { Trouble } from "./stall-detector.ts";
 
 /**
  * A component that reacts to applied entries: watches, leases, upkeep, the cluster. The replicator calls its parts in the
@@ -29,8 +28,8 @@ export interface Part {
   roleChanged?(state: SoftState): void;
   /** Called when this member has become the leader. `term` ends when it no longer leads in this term, or begins to stop. */
   lead?(term: Scope): void;
-  /** Called once per heartbeat interval, with what keeps this member from doing the work of a leader. */
-  ticked?(trouble: Trouble | undefined): void;
+  /** Called once per heartbeat interval. */
+  ticked?(): void;
   /** Called after the end of the replicator's scope. Resolves when the part no longer reads the state store. */
   stop?(): void | Promise<void>;
   /** A read of applied entries has met damage. */

@@ -25,7 +25,6 @@ const STARTING = "the member is starting";
 export class PeerInbox implements PeerCallbacks {
   readonly #data: Pick<MemberData, "memberId" | "machine" | "ahead">;
   #handlers: PeerHandlers | undefined;
-  #resigned: { readonly id: NodeId; readonly term: number } | undefined;
 
   constructor({ memberId, machine, ahead }: MemberData) {
     this.#data = { memberId, machine, ahead };
@@ -60,21 +59,9 @@ export class PeerInbox implements PeerCallbacks {
   onMessage(message: Message): void {
     const handlers = this.#handlers;
     if (handlers === undefined || !this.admits(message.from) || !handlers.lostDiskCheck.admits(message.from)) return;
-    if (this.#isOfResignedLeader(message)) return;
     const known = withoutUnknownCommands(message, handlers.log);
     const safe = known && withoutNestedPuts(known, handlers.isNospace, handlers.log);
     if (safe !== undefined) handlers.enqueue({ kind: "message", message: safe });
-  }
-
-  /** Messages from before the resignation may still be on their way. Each would make this member wait for that leader again. */
-  onResigned(id: NodeId, term: number): void {
-    this.#resigned = { id, term };
-    this.onGone(id);
-  }
-
-  #isOfResignedLeader(message: Message): boolean {
-    if (message.type !== "MsgHeartbeat" && message.type !== "MsgApp") return false;
-    return message.from === this.#resigned?.id && message.term === this.#resigned.term;
   }
 
   onUnreachable(id: NodeId): void {

@@ -107,7 +107,6 @@ export class Replicator {
   readonly #routes = new Map<bigint, { readonly listed: string; readonly urls: readonly string[] }>();
   #leader = 0n;
   #leading: { readonly term: number; readonly scope: Scope } | undefined;
-  #appliedAtTick = 0;
   #lossReportedAt = Number.NEGATIVE_INFINITY;
   /** The promise that callers of `confirmLeadership` in one read round and term share. */
   #confirming: { readonly round: Promise<void>; readonly term: number; readonly done: Promise<void> } | undefined;
@@ -354,12 +353,9 @@ export class Replicator {
     if (this.isLeader) this.#warnings.heartbeatSent(lateMs, this.memberId, this.machine.cluster.members());
     this.#reportLostEntries();
     this.disputes.tick();
-    // The garbage of a large entry is no reason to resign. A successor could renew no lease until it has applied that entry too.
-    const isInLongEntry = this.machine.isInEntry && this.machine.appliedIndex === this.#appliedAtTick;
-    this.#appliedAtTick = this.machine.appliedIndex;
-    const trouble = this.stalls.sample(lateMs, writingSince, isInLongEntry);
+    this.stalls.sample(lateMs, writingSince);
     this.enqueue({ kind: "fitness", isFit: this.stalls.isFit });
-    for (const part of this.#parts) part.ticked?.(trouble);
+    for (const part of this.#parts) part.ticked?.();
   }
 
   /** The leader does not send acknowledged entries again. So a member that has lost some gets no more, and does not become ready. */

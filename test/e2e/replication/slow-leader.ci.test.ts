@@ -34,37 +34,17 @@ async function keepLease(member: MemberProcess): Promise<() => Promise<void>> {
   };
 }
 
-/** Lets the member run for an eighth of the time. No pause is long enough for an election. */
-function starve(member: MemberProcess): () => Promise<void> {
-  let isOver = false;
-  const starving = (async () => {
-    while (!isOver && member.running) {
-      member.signal("SIGSTOP");
-      await sleep(350);
-      member.signal("SIGCONT");
-      await sleep(50);
-    }
-  })();
-  return () => {
-    isOver = true;
-    return starving;
-  };
-}
-
 async function conditionOf(member: MemberProcess): Promise<object> {
   const [metrics, { errors }] = await Promise.all([metricsOf(member), cluster.client(member).status(20_000)]);
   return {
     fit: sumOf(metrics, "quorate_fit_to_lead"),
     resignations: sumOf(metrics, "quorate_resignations_total"),
-    // A starved member may also miss its leader for a moment.
+    // The member may also miss its leader for a moment.
     errors: errors.filter((error) => !error.includes("no leader")),
   };
 }
 
-test.each([
-  { cause: "its disk is too slow", impair: hangDisk },
-  { cause: "its event loop is blocked again and again", impair: starve },
-])("a leader gives up the leadership because $cause, and no lease is lost", async ({ cause, impair }) => {
+test("a leader gives up the leadership because its disk is too slow, and no lease is lost", async () => {
   cluster = await startCluster(3, [], quorate, MAY_HANG);
   const slow = await cluster.leader();
   const follower = await cluster.follower();
@@ -73,12 +53,12 @@ test.each([
   const expectLease = await keepLease(follower);
   expect(await conditionOf(slow)).toEqual({ fit: 1, resignations: 0, errors: [] });
 
-  const heal = impair(slow);
+  const heal = hangDisk(slow);
   const outlasted = sleep(OUTLASTS_LEASE_MS);
   await client.put("during", "the fault");
-  await slow.logged(`the leader gives up the leadership because ${cause}`);
+  await slow.logged("the leader gives up the leadership because its disk is too slow");
   await until("another member leads", async () => ![0n, slowId].includes((await client.status()).leader));
-  const errors = [`etcdserver: gave up the leadership because ${cause}`];
+  const errors = ["etcdserver: gave up the leadership because its disk is too slow"];
   expect(await conditionOf(slow)).toEqual({ fit: 0, resignations: 1, errors });
   const told = await (await fetch(`http://${slow.endpoint}/metrics/condition`)).json();
   expect(told).toMatchObject({ memberId: slowId.toString(16), errors: [{ kind: "resigned" }] });

@@ -10,14 +10,14 @@ import { VERSION } from "../../../src/server/member/cluster/cluster-version.ts";
 import { PROMOTION } from "../../../src/server/member/cluster/membership.ts";
 import { STANDING } from "../../../src/server/member/cluster/priorities/standing.ts";
 import { HANDSHAKES } from "../../../src/server/member/cluster/reconnections.ts";
-import { RESIGNED, STALLS } from "../../../src/server/member/cluster/resignation.ts";
+import { STALLS } from "../../../src/server/member/cluster/resignation.ts";
 import { RENEWAL, RENEWALS, TIME_TO_LIVE } from "../../../src/server/member/leases/lease-questions.ts";
 import { encodeBatch } from "../../../src/server/member/leases/renewal-batch.ts";
 import { REACH } from "../../../src/server/member/lifecycle/sites/link-check.ts";
 import { TIMELINE } from "../../../src/server/member/lifecycle/timeline/report.ts";
 import { createPeerRoutes, type PeerRouteDeps } from "../../../src/server/member/peer-routes.ts";
 import { COPIES, WANTED } from "../../../src/server/member/repair/copies.ts";
-import { ECHO, LINKS, SERVICE } from "../../../src/server/member/service/service-questions.ts";
+import { ECHO, SERVICE } from "../../../src/server/member/service/service-questions.ts";
 import { HASH } from "../../../src/server/member/upkeep/corruption-check.ts";
 import { CAPACITY } from "../../../src/server/member/upkeep/disk-quota.ts";
 import { ask, askWithin, MEMBER_HEADER, type UntimedQuestion } from "../../../src/server/peer/question.ts";
@@ -92,7 +92,6 @@ const rows: Record<string, Row> = {
     answer: { kind: "empty" },
     invalid: '{"kind":"new"}',
   },
-  LINKS: { question: LINKS, valid: (member) => ({ member, delayMs: 3 }), answer: { delayMs: 3 }, invalid: "{}" },
   MEMBERS: { question: MEMBERS, valid: MEMBER_LIST, answer: [{ id: 7n }], invalid: "[7]" },
   PROMOTION: { question: PROMOTION, valid: MEMBER_LIST, answer: [{ ID: 7n }], invalid: "[7]" },
   REACH: { question: REACH, valid: '{"reached":["7"]}', answer: { reached: ["7"] }, invalid: "{}" },
@@ -115,7 +114,6 @@ const rows: Record<string, Row> = {
     answer: { serves: true },
     invalid: "{}",
   },
-  RESIGNED: { question: RESIGNED, valid: "ok\n", answer: true },
   SETTINGS: {
     question: SETTINGS,
     valid: (member) => ({ member, settings: { archive: "none" }, now: 1 }),

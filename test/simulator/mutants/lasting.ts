@@ -17,8 +17,8 @@ export const lastingMutants: readonly Mutant[] = [
   {
     name: "no-resignation-for-the-link",
     file: "src/server/member/cluster/resignation.ts",
-    from: "if (echoMs === undefined) return false;",
-    to: "if (echoMs === undefined || echoMs >= 0) return false;",
+    from: "if (hasEcho) return false;",
+    to: "if (hasEcho || timeoutMs > 0) return false;",
     why: "A leader whose heartbeats arrive keeps the leadership, although its entries do not arrive.",
     seenBy: ["lasting faults"],
     scenario: "harms no data",

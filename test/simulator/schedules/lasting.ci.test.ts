@@ -2,8 +2,9 @@
 import { expect, test, vi } from "vitest";
 import { must } from "../../../raft/assert.ts";
 import { PATIENT } from "../../../src/api/call-limits.ts";
-import { RESIGNED, STALLS } from "../../../src/server/member/cluster/resignation.ts";
-import { ECHO, LINKS } from "../../../src/server/member/service/service-questions.ts";
+import { STALLS } from "../../../src/server/member/cluster/resignation.ts";
+import { REACH } from "../../../src/server/member/lifecycle/sites/link-check.ts";
+import { ECHO } from "../../../src/server/member/service/service-questions.ts";
 import { type Host, type Hosts, INITIAL_MEMBERS, play } from "../../server/member/lifecycle/timeline/branch-scene.ts";
 import { type Stage, until } from "../joining/stage.ts";
 import { WRONG_MTU } from "../lasting/faults.ts";
@@ -54,23 +55,13 @@ test.each(["out", "in", "in and out"])("a leader is replaced if large messages d
   }),
 );
 
-test("the voters do not wait for an election timeout after a leader has resigned for its link", () =>
-  inCluster(async ([leader, ...others], stage) => {
-    narrow(stage, [leader], others, WRONG_MTU);
-    void tryPut(leader, "stuck", LARGE);
-    while (leader.isLeader) await stage.sleep(10);
-    expect(leader.logged).toContain("gives up the leadership");
-    await stage.sleep(600);
-    expect(others.some(({ isLeader }) => isLeader)).toBe(true);
-  }));
-
 test("a leader that drops large messages resigns as soon for a huge write, and for a second time", () =>
   inCluster(async ([leader, ...others], stage) => {
     narrow(stage, others, others, { bitsPerSecond: 10_000_000 });
     for (let times = 0; times < 2; times++) {
       const repair = narrow(stage, [leader], others, WRONG_MTU);
       void tryPut(leader, "stuck", Buffer.alloc(1_000_000));
-      await stage.sleep(4_500);
+      await stage.sleep(5_500);
       const successor = others.find(({ isLeader }) => isLeader);
       expect(successor).toBeDefined();
       repair();
@@ -79,8 +70,8 @@ test("a leader that drops large messages resigns as soon for a huge write, and f
   }));
 
 test.each([
-  ["Quorate 0.5", [LINKS.path, ECHO.path, RESIGNED.path]],
-  ["etcd", [LINKS.path, ECHO.path, RESIGNED.path, STALLS.path]],
+  ["Quorate 0.5", [REACH.path, ECHO.path]],
+  ["etcd", [REACH.path, ECHO.path, STALLS.path]],
 ])("among peers with the routes of %s, a leader resigns for its link, but not for their disks", (_name, missing) =>
   inCluster(async ([leader, ...others], stage) => {
     const term = termOf(others);
@@ -105,7 +96,7 @@ test("a new leader resigns as soon if its first entries do not cross its link", 
     others[0].start();
     await until(stage, "the member with the longest log leads again", () => leader.isLeader);
     others[1].start();
-    await stage.sleep(5_000);
+    await stage.sleep(6_500);
     expect(others.some(({ isLeader }) => isLeader)).toBe(true);
   }));
 
@@ -178,29 +169,25 @@ test("a leader stays if a burst from a follower fills its link, so that an echo 
     expect(termOf(hosts)).toBe(term);
   }));
 
-test.each([4, 6, 8])("a leader is replaced if its link keeps a queue of %i s", (seconds) =>
-  inCluster(async ([leader, ...others], stage) => {
-    narrow(stage, [leader], others, { bitsPerSecond: 1_000_000 });
-    const loadOneSecond = (): void => void tryPut(others[0], "load", Buffer.alloc(125_000));
-    for (let second = 1; second < seconds; second++) loadOneSecond();
-    for (let second = 0; second < 25; second++) {
-      loadOneSecond();
-      await stage.sleep(1_000);
-    }
-    expect(leader.logged).toContain("gives up the leadership");
-    for (const host of others) expect(await tryPut(host, "k", LARGE)).toBe("acknowledged");
-  }),
-);
-
-test("one slow confirmation does not keep a leader whose link drops large messages", () =>
-  inCluster(async ([leader, ...others], stage) => {
-    narrow(stage, [leader], others, WRONG_MTU);
-    void tryPut(leader, "stuck", LARGE);
-    await stage.sleep(300);
-    for (const { pod } of others) stage.world.hold(must(pod.process, "the follower runs"), 500);
-    await stage.sleep(4_000);
-    expect(others.some(({ isLeader }) => isLeader)).toBe(true);
-  }));
+test("the pause between the resignations of a member doubles if nobody can tell whose links are bad", () =>
+  inCluster(
+    async (hosts, stage) => {
+      narrow(stage, hosts, hosts, WRONG_MTU);
+      const resignations = () => hosts.flatMap(({ logged }) => logged.match(/gives up the leadership/g) ?? []).length;
+      const counts: number[] = [];
+      for (let minute = 0; minute < 2; minute++) {
+        const before = resignations();
+        for (let put = 0; put < 30; put++) {
+          void tryPut(hosts.find(({ isLeader }) => isLeader) ?? hosts[0], "stuck", LARGE);
+          await stage.sleep(2_000);
+        }
+        counts.push(resignations() - before);
+      }
+      expect(counts[0]).toBeGreaterThan(2);
+      expect(counts[1]).toBeLessThanOrEqual(3);
+    },
+    [REACH.path],
+  ));
 
 test("no member sends its clients away during an ordinary election", () =>
   inCluster(async ([leader, ...others], stage) => {

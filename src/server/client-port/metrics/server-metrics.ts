@@ -22,7 +22,7 @@ export function addServerMetrics(page: MetricPage, server: Server, observer: Obs
   );
   page.gauge(
     "quorate_fit_to_lead",
-    "0 if this member has recently waited an election timeout for its disk or its event loop, otherwise 1.",
+    "0 if this member has recently waited an election timeout for its disk, or has given up the leadership, otherwise 1.",
     () => (server.measure().isFitToLead ? 1 : 0),
   );
   page.fields("counter", observer, {

@@ -4,14 +4,15 @@ import { durationText } from "../../../platform/metrics/slow-steps.ts";
 import { answerIn, ask, type Question } from "../../peer/question.ts";
 import type { Leadership } from "../../replication/leadership.ts";
 import type { Replicator } from "../../replication/replicator.ts";
-import type { Trouble } from "../../replication/stall-detector.ts";
-import type { ServiceCheck } from "../service/service-check.ts";
-import { askLinks, ECHO_BYTES, echoes } from "../service/service-questions.ts";
+import { TROUBLE_MEMORY } from "../../replication/stall-detector.ts";
+import { REACH } from "../lifecycle/sites/link-check.ts";
+import { type ServiceCheck, STUCK_AFTER } from "../service/service-check.ts";
+import { askAndAbort, echoes } from "../service/service-questions.ts";
 
 export interface ResignationDeps extends Pick<Replicator, "env" | "log"> {
   readonly replicator: Replicator;
   readonly leadership: Leadership;
-  readonly service: Pick<ServiceCheck, "trouble" | "replication" | "areEntriesBlocked">;
+  readonly service: Pick<ServiceCheck, "replication" | "uncommittedMs">;
   /** A voter with a higher rank is a better successor. */
   readonly rankOf: (id: bigint) => number;
   readonly electionMs: number;
@@ -21,30 +22,12 @@ export interface ResignationDeps extends Pick<Replicator, "env" | "log"> {
 export const STALLS: Question<{ readonly ms: number; readonly reached: readonly string[] }> = {
   method: "GET",
   path: "/quorate/strain",
-  // A blocked leader needs long to read the answer.
-  timeoutMs: (electionMs) => 5 * electionMs,
+  timeoutMs: (electionMs) => STUCK_AFTER * electionMs,
   read({ body }) {
     const [ms = "", ...reached] = body.toString().trim().split(" ");
     return /^\d+$/.test(ms) ? { ms: Number(ms), reached } : undefined;
   },
 };
-
-/**
- * Tells a voter that the leader has stepped down. The heartbeats of that leader can wait for seconds on its slow link, and this call
- * has another connection. The body has the id and the term of the leader. Members of etcd and of Quorate before 0.7 do not have the route.
- */
-export const RESIGNED: Question<true> = {
-  method: "POST",
-  path: "/quorate/resigned",
-  timeoutMs: (electionMs) => 2 * electionMs,
-  read: () => true,
-};
-
-/** Reads the body of RESIGNED. */
-export function resignedLeaderIn(body: Buffer): { readonly id: bigint; readonly term: number } | undefined {
-  const [, id, term] = /^([0-9a-f]{1,16}) (\d{1,15})$/.exec(body.toString()) ?? [];
-  return id === undefined ? undefined : { id: BigInt(`0x${id}`), term: Number(term) };
-}
 
 /** The `StallDetector.worstMs` of this member, followed by the ids of the voters that it reaches. */
 export function stallsText({ stalls, machine, transport }: Replicator): string {
@@ -52,29 +35,12 @@ export function stallsText({ stalls, machine, transport }: Replicator): string {
   return [Math.round(stalls.worstMs), ...reached.map(hexId)].join(" ");
 }
 
-/** Another member is better only if it has at most this share of the leader's trouble. Less would cause needless elections. */
+/** Another disk is better only if it needs at most this share of the leader's time. Less would cause needless elections. */
 const BETTER_SHARE = 0.25;
-/** A leader that finds no better members asks again after this share of an election timeout. */
-const RETRY_SHARE = 0.25;
-/** The slowest link that a cluster supports: 1 Mbit/s. */
-const SLOWEST_BYTES_PER_MS = 125;
-/** In election timeouts. Without an answer about their links, the others count as better only after this wait. */
-const UNANSWERED_WAIT = 1.8;
-/**
- * In election timeouts. The links of the others may be just as bad, so the pause between two resignations for a link doubles.
- * It does not apply if the echoes of the others arrive, and those of the leader do not.
- */
-const LINK_PAUSE = { first: 15, longest: 600 };
-/** In election timeouts. An echo needs less on the slowest link, even next to other transfers. */
-const ECHO_TIMEOUT = 1;
-/** The same for a leader that still commits. The write for which it waits may be filling its link. */
-const PATIENT_ECHO_TIMEOUT = 2.5;
 
 const CAUSES = {
   disk: "its disk is too slow",
-  "event loop": "its event loop is blocked again and again",
-  link: "its entries do not reach a majority in time",
-  "large packets": "large packets do not cross its links to a majority in time",
+  link: "large packets do not cross its links to a majority in time",
 } as const;
 
 /**
@@ -83,9 +49,11 @@ const CAUSES = {
  */
 export class Resignation {
   readonly #deps: ResignationDeps;
-  #nextAttemptAt = 0;
+  #isComparingDisks = false;
+  #nextLinkTestAt = 0;
   #hasWarned = false;
   #resignedFor: keyof typeof CAUSES | undefined;
+  /** Doubles with each resignation for a link. It starts anew when this member has led for as long without a late commit. */
   #linkPause = { ms: 0, until: Number.NEGATIVE_INFINITY };
 
   constructor(deps: ResignationDeps) {
@@ -100,28 +68,70 @@ export class Resignation {
   /** Called once per heartbeat interval. */
   check(): void {
     const { env, log, replicator, service, electionMs } = this.#deps;
-    const { trouble, replication } = service;
-    if (replicator.stalls.isFit && trouble === undefined) {
+    if (replicator.stalls.isFit) {
       if (this.#resignedFor !== undefined) log.info({ cause: this.#resignedFor }, "recovered, and may lead again");
       this.#resignedFor = undefined;
       this.#hasWarned = false;
     }
-    if (replication?.hasLostVoter && trouble === undefined && replication.promptForMs >= electionMs) {
-      replication.hasLostVoter = false;
-      void this.#resignIfUnreachable();
+    const { replication, uncommittedMs } = service;
+    if (replication === undefined) return;
+    if (replication.promptForMs >= this.#linkPause.ms) this.#linkPause.ms = 0;
+    if (replicator.stalls.isDiskSlow && !this.#isComparingDisks) {
+      this.#isComparingDisks = true;
+      void this.#resignForDisk().finally(() => {
+        this.#isComparingDisks = false;
+      });
     }
-    if (trouble === undefined || !replicator.isLeader || env.now() < this.#nextAttemptAt) return;
-    if (trouble.cause === "link" && !this.#hasBadLink) return;
-    this.#nextAttemptAt = Number.POSITIVE_INFINITY;
-    void this.#resign(trouble).finally(() => {
-      this.#nextAttemptAt = env.now() + RETRY_SHARE * electionMs;
-    });
+    // A leader still commits if its link drops only the large packets that come in. The only sign is then that a follower
+    // falls silent, because its responses wait behind a large write that it forwards.
+    const suspectsLink = uncommittedMs >= electionMs || replication.hasLostVoter;
+    if (suspectsLink && env.now() >= Math.max(this.#nextLinkTestAt, this.#linkPause.until)) {
+      replication.hasLostVoter = false;
+      this.#nextLinkTestAt = env.now() + STUCK_AFTER * electionMs;
+      void this.#resignForLink();
+    }
   }
 
-  /** An election fails calls and restarts all leases. A link that is only slow is worth that if it stays slow. */
-  get #hasBadLink(): boolean {
-    const { areEntriesBlocked, replication } = this.#deps.service;
-    return areEntriesBlocked || replication?.staysSlow === true;
+  async #resignForDisk(): Promise<void> {
+    const { log, replicator, leadership, rankOf } = this.#deps;
+    const { term } = replicator.role;
+    const { diskMs } = replicator.stalls;
+    const better = await this.#betterMajority(
+      async (id, voters) => (await this.#stallsOf(id, voters)) <= BETTER_SHARE * diskMs,
+    );
+    if (!this.#leadsIn(term)) return;
+    const fields = { cause: "disk", delay: durationText(diskMs) };
+    const [successor] = replicator
+      .status()
+      .progress.filter(({ id }) => better.includes(id))
+      .sort((a, b) => rankOf(b.id) - rankOf(a.id) || b.match - a.match);
+    if (successor === undefined) {
+      if (!this.#hasWarned) log.warn(fields, `the leader stays although ${CAUSES.disk}: no majority is better`);
+      this.#hasWarned = true;
+      return;
+    }
+    this.#report("disk", { ...fields, to: hexId(successor.id) });
+    await leadership.transferTo(successor.id);
+    if (this.#leadsIn(term)) replicator.enqueue({ kind: "stepDown" });
+  }
+
+  async #resignForLink(): Promise<void> {
+    const { replicator, service, electionMs } = this.#deps;
+    const { term } = replicator.role;
+    const better = await this.#betterMajority((id, voters) => this.#hasBetterLinks(id, voters));
+    if (better.length === 0 || !this.#leadsIn(term)) return;
+    // A link that is merely full can lose the echoes too. Entries are then committed, but late.
+    const isPrompt = (service.replication?.promptForMs ?? 0) >= STUCK_AFTER * electionMs;
+    if (!isPrompt && !this.#commitsNothing) return;
+    this.#report("link", {});
+    this.#doublePause();
+    // A transfer would have to send the successor the entries that are stuck.
+    replicator.enqueue({ kind: "stepDown" });
+  }
+
+  get #commitsNothing(): boolean {
+    const { service, electionMs } = this.#deps;
+    return service.uncommittedMs >= STUCK_AFTER * electionMs;
   }
 
   #leadsIn(term: number): boolean {
@@ -129,111 +139,34 @@ export class Resignation {
     return replicator.isLeader && replicator.role.term === term && !replicator.isStopping;
   }
 
-  /**
-   * A leader still commits if its link drops only the large packets that come in. But no follower can forward a large write. The
-   * only sign is that such a follower falls silent, because its responses wait behind the write. An overloaded link can lose
-   * the echo too, but it also delays the commits.
-   */
-  async #resignIfUnreachable(): Promise<void> {
-    const { log, replicator, service, electionMs } = this.#deps;
-    const { term } = replicator.role;
-    const better = await this.#betterMajority((id, voters) => this.#hasBetterLinks(id, voters, PATIENT_ECHO_TIMEOUT));
-    const { replication } = service;
-    if (better.length === 0 || replication === undefined || !this.#leadsIn(term)) return;
-    if (replication.promptForMs < PATIENT_ECHO_TIMEOUT * electionMs) {
-      // The test is repeated when the commits are prompt again.
-      replication.hasLostVoter = true;
-      return;
-    }
-    this.#resignedFor = "large packets";
-    replicator.observer.resignations++;
-    log.warn({ cause: "link" }, `the leader gives up the leadership because ${CAUSES["large packets"]}`);
-    this.#resignedForLink();
-    this.#stepDown(term);
-  }
-
-  async #resign({ cause, ms }: Trouble): Promise<void> {
-    const { log, replicator, leadership, service, rankOf } = this.#deps;
-    const { term } = replicator.role;
-    const better = await this.#betterMajority(async (id, voters) =>
-      cause === "link"
-        ? await this.#hasBetterLinks(id, voters, ECHO_TIMEOUT)
-        : (await this.#stallsOf(id, voters)) <= BETTER_SHARE * ms,
-    );
-    const hasRecovered = cause === "link" && !(service.trouble?.cause === cause && this.#hasBadLink);
-    if (!this.#leadsIn(term) || hasRecovered) return;
-    const fields = { cause, delay: durationText(ms) };
-    const [successor] = replicator
-      .status()
-      .progress.filter(({ id }) => better.includes(id))
-      .sort((a, b) => rankOf(b.id) - rankOf(a.id) || b.match - a.match);
-    if (successor === undefined) {
-      if (!this.#hasWarned) log.warn(fields, `the leader stays although ${CAUSES[cause]}: no majority is better`);
-      this.#hasWarned = true;
-      return;
-    }
+  #report(cause: keyof typeof CAUSES, fields: Readonly<Record<string, string>>): void {
+    const { log, replicator } = this.#deps;
     this.#resignedFor = cause;
-    replicator.observer.resignations++;
-    log.warn({ ...fields, to: hexId(successor.id) }, `the leader gives up the leadership because ${CAUSES[cause]}`);
-    // A transfer would have to send the successor the entries that are stuck.
-    if (cause === "link") this.#resignedForLink();
-    else await leadership.transferTo(successor.id);
-    if (this.#leadsIn(term)) this.#stepDown(term);
-  }
-
-  /** A voter that does not get the call notices the resignation after an election timeout without heartbeats. */
-  #stepDown(term: number): void {
-    const { replicator } = this.#deps;
-    replicator.enqueue({ kind: "stepDown" });
-    const body = Buffer.from(`${hexId(replicator.memberId)} ${term}`);
-    for (const id of replicator.raft.voters)
-      if (id !== replicator.memberId) void ask(replicator, id, RESIGNED, { body });
-  }
-
-  #resignedForLink(): void {
-    const { env, replicator, electionMs } = this.#deps;
     replicator.stalls.troubled();
-    const longestMs = LINK_PAUSE.longest * electionMs;
-    const isRepeated = env.now() < this.#linkPause.until + longestMs;
-    const ms = isRepeated ? Math.min(2 * this.#linkPause.ms, longestMs) : LINK_PAUSE.first * electionMs;
+    replicator.observer.resignations++;
+    log.warn({ cause, ...fields }, `the leader gives up the leadership because ${CAUSES[cause]}`);
+  }
+
+  /** The links of the others may be just as bad, and the leadership must not go round for ever. */
+  #doublePause(): void {
+    const { env, electionMs } = this.#deps;
+    const ms = Math.max(2 * this.#linkPause.ms, TROUBLE_MEMORY * electionMs);
     this.#linkPause = { ms, until: env.now() + ms };
   }
 
-  /** Whether this voter gets large messages to a majority much sooner than this leader does. */
-  async #hasBetterLinks(id: bigint, voters: readonly bigint[], echoTimeout: number): Promise<boolean> {
-    const { env, replicator, service, electionMs } = this.#deps;
-    const askedAt = env.now();
-    const answer = await askLinks(replicator, id);
-    if (answer === "down" || service.replication === undefined) return false;
-    if (answer === "unknown") return this.#isOverdue(id);
-    const { waitedMs, awaitedBytes, staysSlow } = service.replication;
-    const losesEcho = async (): Promise<boolean> => !(await echoes(replicator, id, echoTimeout));
-    // The entries may wait for the voter's disk. Quorate before 0.6 reports its stalls, and etcd does not.
-    if (answer === "unsupported") {
-      if (!this.#isOverdue(id)) return false;
-      return (await this.#stallsOf(id, voters)) <= BETTER_SHARE * waitedMs || (await losesEcho());
-    }
-    const { echoMs, delayMs } = answer;
-    if (echoMs === undefined) return false;
-    const sendingMs = echoMs * Math.max(1, awaitedBytes / ECHO_BYTES);
-    const isFaster = waitedMs >= electionMs && Math.max(delayMs, sendingMs) <= BETTER_SHARE * waitedMs;
-    if (isFaster && staysSlow && env.now() >= this.#linkPause.until) return true;
-    // A link that is merely full delays the question too. If only the echo is lost, the size of the entries does not matter.
-    const questionMs = env.now() - askedAt - echoMs;
-    const isPrompt = Math.max(delayMs, echoMs, questionMs) <= BETTER_SHARE * ECHO_TIMEOUT * electionMs;
-    return ((isFaster && this.#hasBadLink) || isPrompt) && (await losesEcho());
-  }
-
-  /**
-   * Whether the voter answers heartbeats, and the slowest link would have delivered the entries by now. A link that drops large
-   * packets also drops a TLS handshake, and with it all questions.
-   */
-  #isOverdue(id: bigint): boolean {
-    const { env, replicator, service, electionMs } = this.#deps;
-    if (!this.#hasBadLink || !service.replication?.hears(id) || env.now() < this.#linkPause.until) return false;
-    const { waitedMs, awaitedBytes } = service.replication;
-    const sendingMs = (awaitedBytes * (replicator.raft.voters.length - 1)) / SLOWEST_BYTES_PER_MS;
-    return waitedMs >= UNANSWERED_WAIT * electionMs + sendingMs;
+  /** Whether large packets get lost between this leader and the voter, but not between the voter and a majority. */
+  async #hasBetterLinks(id: bigint, voters: readonly bigint[]): Promise<boolean> {
+    const { replicator, service, electionMs } = this.#deps;
+    const timeoutMs = STUCK_AFTER * electionMs;
+    const others = voters.filter((other) => other !== replicator.memberId);
+    const [hasEcho, outcome] = await Promise.all([
+      echoes(replicator, id, timeoutMs),
+      askAndAbort(replicator, id, REACH, { body: Buffer.from(others.map(hexId).join()), timeoutMs }),
+    ]);
+    if (hasEcho) return false;
+    if (outcome.kind === "answered") return this.#canWin(outcome.answer.reached, voters);
+    // A member of etcd does not have the route. A link that drops large packets also drops a TLS handshake, and so the question.
+    return this.#commitsNothing && service.replication?.hears(id) === true;
   }
 
   /** Resolves with the first better voters that are a majority, or with none. */
@@ -252,13 +185,15 @@ export class Resignation {
     });
   }
 
-  /** A member is not better if it does not answer, or if it would need the vote of this one to be elected. */
+  /** A member is not better if it does not answer, or if it cannot be elected. */
   async #stallsOf(id: bigint, voters: readonly bigint[]): Promise<number> {
-    const { replicator } = this.#deps;
-    const stalls = answerIn(await ask(replicator, id, STALLS));
-    if (stalls === undefined) return Number.POSITIVE_INFINITY;
-    const others = voters.filter((other) => other !== replicator.memberId && stalls.reached.includes(hexId(other)));
-    const canWin = others.length + 1 >= majority(voters.length);
-    return canWin ? stalls.ms : Number.POSITIVE_INFINITY;
+    const stalls = answerIn(await ask(this.#deps.replicator, id, STALLS));
+    return stalls !== undefined && this.#canWin(stalls.reached, voters) ? stalls.ms : Number.POSITIVE_INFINITY;
+  }
+
+  /** Whether a voter that reaches these members can be elected without the vote of this one. */
+  #canWin(reached: readonly string[], voters: readonly bigint[]): boolean {
+    const others = voters.filter((other) => other !== this.#deps.replicator.memberId && reached.includes(hexId(other)));
+    return others.length + 1 >= majority(voters.length);
   }
 }

@@ -1,19 +1,15 @@
 import { isMajority } from "../../../../raft/quorum.ts";
+import { requestTimeoutMs } from "../../config/config.ts";
 import type { Replicator } from "../../replication/replicator.ts";
 import { askService, SERVICE } from "./service-questions.ts";
-
-/** In election timeouts. */
-const POLL_INTERVAL = 0.25;
-/** In election timeouts. The link to a leader that is heard may be full, and each new attempt would add a TLS handshake to it. */
-const LEADER_PATIENCE = 10;
 
 /** Finds out, during one period without progress, whether the clients of this member would fare better at another one. */
 export class OtherVoters {
   readonly #replicator: Replicator;
   readonly #known = new Map<bigint, "serves" | "does not serve" | "unsupported" | "unknown">();
-  readonly #asksAt = new Map<bigint, number>();
-  /** For each open question, the time from which the voter counts as silent. */
+  /** The time at which the last question to a voter times out. The voter then counts as silent, or is asked again. */
   readonly #dueAt = new Map<bigint, number>();
+  readonly #unanswered = new Set<bigint>();
 
   constructor(replicator: Replicator) {
     this.#replicator = replicator;
@@ -41,10 +37,9 @@ export class OtherVoters {
   poll(): void {
     const { env, raft, memberId } = this.#replicator;
     for (const id of raft.voters) {
-      const dueAt = this.#dueAt.get(id);
-      if (dueAt !== undefined) {
-        if (env.now() >= dueAt) this.#known.set(id, "unknown");
-      } else if (id !== memberId && env.now() >= (this.#asksAt.get(id) ?? 0)) void this.#ask(id);
+      if (id === memberId || env.now() < (this.#dueAt.get(id) ?? 0)) continue;
+      if (this.#unanswered.has(id)) this.#known.set(id, "unknown");
+      else void this.#ask(id);
     }
   }
 
@@ -52,12 +47,13 @@ export class OtherVoters {
     const { env, config, role } = this.#replicator;
     const timeoutMs = SERVICE.timeoutMs(config.electionMs);
     this.#dueAt.set(id, env.now() + timeoutMs);
-    const patienceMs = id === role.leader ? LEADER_PATIENCE * config.electionMs : timeoutMs;
+    this.#unanswered.add(id);
+    // The link to a leader that is heard may be full, and each new attempt would add a TLS handshake to it.
+    const patienceMs = id === role.leader ? requestTimeoutMs(config) : timeoutMs;
     const answer = await askService(this.#replicator, id, patienceMs);
-    this.#dueAt.delete(id);
+    this.#unanswered.delete(id);
     if (answer === "unknown" || answer === "foreign") this.#known.set(id, "unknown");
     else if (answer === "unsupported") this.#known.set(id, answer);
     else this.#known.set(id, answer !== "down" && answer.serves ? "serves" : "does not serve");
-    this.#asksAt.set(id, env.now() + POLL_INTERVAL * config.electionMs);
   }
 }

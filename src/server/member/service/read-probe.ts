@@ -1,12 +1,8 @@
 import { lastIndex } from "../../../../raft/log.ts";
-import { hasCommittedInTerm } from "../../../../raft/state.ts";
 import { NONE } from "../../../../raft/types.ts";
 import { PATIENT } from "../../../api/call-limits.ts";
 import { errors } from "../../../api/errors.ts";
 import type { Replicator } from "../../replication/replicator.ts";
-
-/** In election timeouts. A leader's link is not full if every confirmation takes at most this long. */
-const PROMPT = 0.15;
 
 /**
  * Makes a linearizable read once per election timeout. It shows that this member reaches a leader, that the leader has a majority,
@@ -15,17 +11,14 @@ const PROMPT = 0.15;
 export class ReadProbe {
   /** How long this member has been without a leader, or has waited for its answer or entries, since the last read succeeded. */
   waitedMs = 0;
-  /** For how long the member has been busy with committed entries. */
-  applyingMs = 0;
-  /** How long reads have waited for that since the last one succeeded, not counting the time within one large entry. */
+  /** How long reads have waited for the apply since the last one succeeded, not counting the time within one large entry. */
   backlogMs = 0;
   /** For how long the log has had uncommitted entries, and none was committed. Reads succeed meanwhile, but writes do not. */
   uncommittedMs = 0;
-  /** How long this member has been without a leader, or has waited for its answer, since the last answer. */
-  unansweredMs = 0;
-  /** On the leader: the last part of `uncommittedMs` in which it was confirmed promptly. A full or lossy link delays that too. */
-  blockedMs = 0;
-  /** For how long the member has applied nothing. */
+  /**
+   * For how long the member has waited for a read or its disk, and has applied nothing. An apply counts only if the leader has
+   * answered the read, because entries also reach a member that cannot send.
+   */
   standstillMs = 0;
   leaderKnownMs = 0;
   readonly #replicator: Replicator;
@@ -48,13 +41,14 @@ export class ReadProbe {
   }
 
   ticked(elapsedMs: number): void {
-    const { config, role, isLeader, machine, raft } = this.#replicator;
+    const { role, machine, raft, stalls } = this.#replicator;
     const isApplying = machine.appliedIndex < this.#applicable;
     this.#applicable = Math.min(raft.log.commit, raft.log.stable);
-    this.applyingMs = isApplying ? this.applyingMs + elapsedMs : 0;
     const isInLongEntry = machine.isInEntry && machine.appliedIndex === this.#appliedAtTick;
     const hasApplied = machine.isInEntry || machine.appliedIndex !== this.#appliedAtTick;
-    this.standstillMs = hasApplied ? 0 : this.standstillMs + elapsedMs;
+    const hasAnswer = role.leader !== NONE && this.#isAnswered;
+    const isWaiting = this.#isReading || stalls.diskMs > 0;
+    this.standstillMs = hasAnswer && (hasApplied || !isWaiting) ? 0 : this.standstillMs + elapsedMs;
     this.#appliedAtTick = machine.appliedIndex;
     if (this.#isReading && isApplying && !isInLongEntry) this.backlogMs += elapsedMs;
     const isStuck = raft.log.commit === this.#commitAtTick && raft.log.commit < lastIndex(raft.log);
@@ -62,10 +56,6 @@ export class ReadProbe {
     this.uncommittedMs = isStuck ? this.uncommittedMs + elapsedMs : 0;
     this.leaderKnownMs += elapsedMs;
     if (role.leader === NONE || (this.#isReading && !isApplying)) this.waitedMs += elapsedMs;
-    if (role.leader === NONE || !this.#isAnswered) this.unansweredMs += elapsedMs;
-    // A new leader answers no read before its first commit, however good its links are.
-    const isLate = (): boolean => this.unansweredMs > PROMPT * config.electionMs && hasCommittedInTerm(raft);
-    this.blockedMs = isStuck && isLeader && !isLate() ? this.blockedMs + elapsedMs : 0;
     this.#readIfDue();
   }
 
@@ -76,9 +66,8 @@ export class ReadProbe {
   }
 
   #readIfDue(): void {
-    const { env, role, isLeader } = this.#replicator;
-    const isDue = env.now() >= this.#asksAt || (isLeader && this.uncommittedMs > 0);
-    if (role.leader !== NONE && !this.#isReading && isDue) void this.#read();
+    const { env, role } = this.#replicator;
+    if (role.leader !== NONE && !this.#isReading && env.now() >= this.#asksAt) void this.#read();
   }
 
   async #read(): Promise<void> {
@@ -88,7 +77,6 @@ export class ReadProbe {
     this.#isAnswered = false;
     const answered = (): void => {
       this.#isAnswered = true;
-      this.unansweredMs = 0;
     };
     try {
       // Both share one request to the leader.

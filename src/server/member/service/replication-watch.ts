@@ -10,18 +10,11 @@ interface Follower {
   silentMs: number;
 }
 
-/** In election timeouts. A leader whose entries were mostly late for this long does not just have a short burst or a lost packet. */
-const LASTING = 10;
-/** In election timeouts. Commits take longer on a link that is full. */
-const PROMPT = 0.25;
-
 /** Measures, for one term of a leader, how long its entries wait for their commit and for each follower. */
 export class ReplicationWatch {
   /** For how long `#awaited` has been in the log without being committed. */
   waitedMs = 0;
-  /** At most this much had to reach a follower when that wait began. */
-  awaitedBytes = 0;
-  /** For how long all entries have been committed promptly. */
+  /** For how long all entries have been committed within an election timeout. */
   promptForMs = 0;
   /** Set when a voter stops answering heartbeats. The resignation clears it when it tests the links. */
   hasLostVoter = false;
@@ -29,8 +22,6 @@ export class ReplicationWatch {
   readonly #electionMs: number;
   readonly #followers = new Map<NodeId, Follower>();
   #awaited = 0;
-  /** The time in which the awaited entry was older than an election timeout, minus the time in which it was not. */
-  #lateMs = 0;
 
   constructor(raft: Raft, electionMs: number) {
     this.#raft = raft;
@@ -42,13 +33,9 @@ export class ReplicationWatch {
     if (log.commit < this.#awaited) this.waitedMs += elapsedMs;
     else {
       this.#awaited = lastIndex(log);
-      this.awaitedBytes = log.unappliedBytes;
       this.waitedMs = 0;
     }
-    this.promptForMs = this.waitedMs > PROMPT * this.#electionMs ? 0 : this.promptForMs + elapsedMs;
-    const lateMs = this.#lateMs + (this.waitedMs >= this.#electionMs ? elapsedMs : -elapsedMs);
-    // The reserve above the limit bridges the start of each wait.
-    this.#lateMs = Math.min(Math.max(0, lateMs), (LASTING + 2) * this.#electionMs);
+    this.promptForMs = this.waitedMs >= this.#electionMs ? 0 : this.promptForMs + elapsedMs;
     const before = new Map(this.#followers);
     this.#followers.clear();
     for (const { id: peer, match, state, recentActive, learner } of leadership?.progress ?? []) {
@@ -61,10 +48,6 @@ export class ReplicationWatch {
       const wasHeard = known !== undefined && known.silentMs < this.#electionMs;
       if (wasHeard && !learner && !this.hears(peer)) this.hasLostVoter = true;
     }
-  }
-
-  get staysSlow(): boolean {
-    return this.#lateMs >= LASTING * this.#electionMs;
   }
 
   /** The voters that answer heartbeats, and whose acknowledgement the awaited entry lacks. */

@@ -9,30 +9,18 @@ import { hexId } from "../../../api/ids.ts";
 import { requestTimeoutMs } from "../../config/config.ts";
 import type { Part } from "../../replication/part.ts";
 import type { Replicator } from "../../replication/replicator.ts";
-import type { Trouble } from "../../replication/stall-detector.ts";
+import { TROUBLE_MEMORY } from "../../replication/stall-detector.ts";
 import { type Reach, testReach } from "../lifecycle/sites/link-check.ts";
 import { OtherVoters } from "./other-voters.ts";
 import { ReadProbe } from "./read-probe.ts";
 import { ReplicationWatch } from "./replication-watch.ts";
-import { echoes, type LinksAnswer, majorityEchoMs, type ServiceAnswer } from "./service-questions.ts";
+import { echoes, type ServiceAnswer } from "./service-questions.ts";
 import { type StartingData, StartWithoutQuorum } from "./start-without-quorum.ts";
 
-// All times are in election timeouts.
-
-/** After such a wait, the member no longer tells its peers that it serves. */
-const DOUBTFUL = 1;
-/** Longer than an ordinary election, and shorter than the time after which watches fail with "no leader" (leader-guard.ts). */
-const NOT_SERVING_AFTER = 2.5;
-/** This long before it is stuck, a member asks its peers how they fare. One that is only slow asks nothing, because its link may be full. */
-const ASKS_AHEAD = 1.5;
-/** A member says that it serves only after this time without doubt. By then, a new leader has reached all members that it can. */
-const SETTLED = 0.5;
-/** A member that is stuck again this soon after a recovery takes its clients back only after as long a time with progress. */
-const RELAPSE = 5;
-/** Waiting for the apply counts half. The load that slows this member down may do the same to the next one. */
-const BACKLOG_WEIGHT = 0.5;
-/** A tick counts for at most this many heartbeat intervals. During a pause of the process, the answers may have arrived. */
-const LONGEST_TICK = 3;
+/**
+ * In election timeouts. It is longer than an ordinary election, and shorter than the time after which watches fail with "no leader".
+ */
+export const STUCK_AFTER = 2.5;
 
 const TEXTS: Record<NotServingCause, string> = {
   "no leader": "no leader",
@@ -66,13 +54,12 @@ export class ServiceCheck implements Part {
   /** The answer to all calls that need the cluster, if the member has withdrawn or is a replica that starts during a partition. */
   refusal: CannotServe | undefined;
   absence: Absence | undefined;
-  /** What keeps this member from doing the work of a leader. */
-  trouble: Trouble | undefined;
   /** Defined while this member leads. */
   replication: ReplicationWatch | undefined;
   readonly #probe: ReadProbe;
   readonly #start: StartWithoutQuorum;
   readonly #replicator: Replicator;
+  readonly #stuckAfterMs: number;
   readonly #listeners = new Set<(refusal: CannotServe) => void>();
   readonly #awayListeners = new Set<(refusal: SentAway) => void>();
   #isReady = false;
@@ -83,14 +70,15 @@ export class ServiceCheck implements Part {
   /** Why the member sends clients away. */
   #cause: NotServingCause | undefined;
   #recoveredAt = Number.NEGATIVE_INFINITY;
+  /** A member that is stuck again soon after a recovery takes its clients back only after a time with progress. */
   #isRelapse = false;
   #stuckAt = Number.NEGATIVE_INFINITY;
   #isTestingLink = false;
-  #majorityEcho: Promise<number | undefined> | undefined;
 
   constructor(replicator: Replicator, data: StartingData = {}) {
     this.#start = new StartWithoutQuorum(replicator, data);
     this.#replicator = replicator;
+    this.#stuckAfterMs = STUCK_AFTER * replicator.config.electionMs;
     this.#probe = new ReadProbe(replicator);
     this.#tickedAt = replicator.env.now();
     replicator.withdrawn.addEventListener("abort", () => this.#withdrawn());
@@ -99,13 +87,13 @@ export class ServiceCheck implements Part {
   /** Why this member cannot do the work of its clients. A member that starts or has withdrawn says that with its state. */
   get notServingReason(): NotServingReason | undefined {
     if (!this.#isReady || this.#replicator.withdrawn.aborted) return undefined;
-    const cause = this.#causeAfter(NOT_SERVING_AFTER) ?? this.#cause;
+    const cause = this.#causeAfter(this.#stuckAfterMs) ?? this.#cause;
     return cause && { cause, text: TEXTS[cause], peers: this.#peersBehind(cause).map(hexId) };
   }
 
   /** On the leader: the followers that answer heartbeats, but acknowledge no entries. */
   get stalledPeers(): string[] | undefined {
-    return this.replication?.stalledFor(NOT_SERVING_AFTER * this.#replicator.config.electionMs).map(hexId);
+    return this.replication?.stalledFor(this.#stuckAfterMs).map(hexId);
   }
 
   /** Why /readyz fails. A member that is only slow stays ready, because all members may be just as slow. */
@@ -116,9 +104,9 @@ export class ServiceCheck implements Part {
     return isUnready ? notServingReason?.text : undefined;
   }
 
-  /** Whether this leader commits nothing, although a majority answers its heartbeats promptly. */
-  get areEntriesBlocked(): boolean {
-    return this.#probe.blockedMs >= DOUBTFUL * this.#replicator.config.electionMs;
+  /** See `ReadProbe.uncommittedMs`. */
+  get uncommittedMs(): number {
+    return this.#probe.uncommittedMs;
   }
 
   /** Whether the member has started without a leader and is not ready, but answers the calls that need only its state. */
@@ -159,16 +147,15 @@ export class ServiceCheck implements Part {
     this.#probe.leaderChanged();
   }
 
-  ticked(stall: Trouble | undefined): void {
+  ticked(): void {
     const { env, config, raft, role, hasReplicaRole, enqueue, isStopping } = this.#replicator;
     // A voter notices the loss of its leader by campaigning. The clients of a replica must learn of it too.
     if (hasReplicaRole && hasSilentLeader(raft)) enqueue({ kind: "gone", node: role.leader });
-    const elapsedMs = Math.min(env.now() - this.#tickedAt, LONGEST_TICK * config.heartbeatMs);
+    // A pause of the process alone does not make the member stuck, because the answers may have arrived meanwhile.
+    const elapsedMs = Math.min(env.now() - this.#tickedAt, config.electionMs);
     this.#tickedAt = env.now();
     this.#probe.ticked(elapsedMs);
     this.replication?.ticked(elapsedMs);
-    const ms = this.replication?.waitedMs ?? 0;
-    this.trouble = stall ?? (ms >= DOUBTFUL * config.electionMs ? { cause: "link", ms } : undefined);
     if (isStopping) return;
     if (this.#isReady) this.#decide();
     else if (this.#restartsWithoutLeader) this.#decideAtStart();
@@ -177,38 +164,28 @@ export class ServiceCheck implements Part {
   /** Serves SERVICE. */
   answer(): ServiceAnswer {
     const { env, config, memberId, stalls } = this.#replicator;
-    const isSettled = env.now() - this.#doubtedAt >= SETTLED * config.electionMs;
-    const commits = this.#probe.uncommittedMs < DOUBTFUL * config.electionMs;
+    // After an election, the new leader needs a moment to reach all members.
+    const isSettled = env.now() - this.#doubtedAt >= config.electionMs;
+    const commits = this.#probe.uncommittedMs < config.electionMs;
     // Between two slow writes, a disk seems sound.
-    const isPrompt = stalls.worstMs < NOT_SERVING_AFTER * config.electionMs;
+    const isPrompt = stalls.worstMs < this.#stuckAfterMs;
     const isPresent = this.#isReady && this.refusal === undefined && this.absence === undefined;
     return { member: hexId(memberId), serves: isPresent && isSettled && commits && isPrompt };
-  }
-
-  /** Serves LINKS. Questions that overlap share one test. */
-  async testLinks(): Promise<LinksAnswer> {
-    const { memberId, stalls } = this.#replicator;
-    this.#majorityEcho ??= majorityEchoMs(this.#replicator).finally(() => {
-      this.#majorityEcho = undefined;
-    });
-    const echoMs = await this.#majorityEcho;
-    return { member: hexId(memberId), delayMs: Math.round(Math.max(stalls.worstMs, this.#probe.applyingMs)), echoMs };
   }
 
   testReach(request: Buffer): Promise<Reach> {
     return testReach(this.#replicator, request);
   }
 
-  /** What this member has been waiting for since that many election timeouts. */
-  #causeAfter(electionTimeouts: number): NotServingCause | undefined {
+  /** What this member has been waiting for for at least that long. */
+  #causeAfter(limitMs: number): NotServingCause | undefined {
     const { config, role, stalls } = this.#replicator;
-    const limitMs = electionTimeouts * config.electionMs;
     const waitedMs = Math.max(stalls.diskMs, this.#probe.waitedMs, this.replication?.waitedMs ?? 0);
-    if (waitedMs < limitMs) return BACKLOG_WEIGHT * this.#probe.backlogMs >= limitMs ? "backlog" : undefined;
-    if (stalls.diskMs >= DOUBTFUL * config.electionMs) return "disk";
-    if (this.replication !== undefined && this.replication.waitedMs >= DOUBTFUL * config.electionMs) return "no commit";
+    if (waitedMs < limitMs) return this.#probe.backlogMs >= limitMs ? "backlog" : undefined;
+    if (stalls.diskMs >= config.electionMs) return "disk";
+    if (this.replication !== undefined && this.replication.waitedMs >= config.electionMs) return "no commit";
     // A new leader needs some time to answer.
-    return role.leader === NONE || this.#probe.leaderKnownMs < DOUBTFUL * config.electionMs ? "no leader" : "behind";
+    return role.leader === NONE || this.#probe.leaderKnownMs < config.electionMs ? "no leader" : "behind";
   }
 
   /** The time until a wait of this member reaches the timeout of its calls. */
@@ -220,9 +197,7 @@ export class ServiceCheck implements Part {
 
   /** A member that hears from a leader and applies entries is only slow, as long as its calls succeed. */
   get #msUntilStuck(): number {
-    const { unansweredMs, standstillMs } = this.#probe;
-    const limitMs = NOT_SERVING_AFTER * this.#replicator.config.electionMs;
-    return Math.min(limitMs - Math.max(unansweredMs, standstillMs), this.#msUntilCallsFail);
+    return Math.min(this.#stuckAfterMs - this.#probe.standstillMs, this.#msUntilCallsFail);
   }
 
   #peersBehind(cause: NotServingCause): readonly bigint[] {
@@ -236,7 +211,7 @@ export class ServiceCheck implements Part {
   /** A new member has no state to offer. */
   get #restartsWithoutLeader(): boolean {
     const { machine, memberId, role } = this.#replicator;
-    const isPartitioned = role.leader === NONE && this.#causeAfter(NOT_SERVING_AFTER) === "no leader";
+    const isPartitioned = role.leader === NONE && this.#causeAfter(this.#stuckAfterMs) === "no leader";
     return isPartitioned && hasRun(machine.cluster.member(memberId));
   }
 
@@ -251,9 +226,10 @@ export class ServiceCheck implements Part {
   #decide(): void {
     const { env, config, role, withdrawn } = this.#replicator;
     if (withdrawn.aborted) return;
-    const doubt = this.#causeAfter(DOUBTFUL);
+    const doubt = this.#causeAfter(config.electionMs);
     if (doubt !== undefined || role.leader === NONE) this.#doubtedAt = env.now();
-    const isNearlyStuck = doubt !== undefined && this.#msUntilStuck <= ASKS_AHEAD * config.electionMs;
+    // The question may take an election timeout. A member that is only slow asks nothing, because its link may be full.
+    const isNearlyStuck = doubt !== undefined && this.#msUntilStuck <= config.electionMs;
     // A leader that commits nothing keeps its clients in any case, so it need not ask.
     if ((!isNearlyStuck || doubt === "no commit") && this.absence === undefined) {
       this.#others = undefined;
@@ -261,12 +237,12 @@ export class ServiceCheck implements Part {
     }
     this.#others ??= new OtherVoters(this.#replicator);
     this.#others.poll();
-    const cause = this.#msUntilStuck <= 0 ? this.#causeAfter(NOT_SERVING_AFTER) : undefined;
+    const cause = this.#msUntilStuck <= 0 ? this.#causeAfter(this.#stuckAfterMs) : undefined;
     // Under a load that overwhelms all members, their silence means nothing.
     const haveBetter = cause === "backlog" ? this.#others.doServe : this.#others.mayServe;
     if (haveBetter) this.#othersServedAt = env.now();
     // A leader that commits nothing stops the writes of all members. But an election among the others is soon over.
-    const isFutile = cause === "no commit" || env.now() - this.#othersServedAt >= NOT_SERVING_AFTER * config.electionMs;
+    const isFutile = cause === "no commit" || env.now() - this.#othersServedAt >= this.#stuckAfterMs;
     // After an outage, some members serve a moment before the others.
     const hasNewLeader = cause === "no leader" && role.leader !== NONE;
     if (isFutile) this.#serveAgain();
@@ -296,7 +272,7 @@ export class ServiceCheck implements Part {
     const isNew = this.#cause === undefined;
     this.#cause = cause;
     if (!isNew) return;
-    this.#isRelapse = env.now() - this.#recoveredAt < RELAPSE * config.electionMs;
+    this.#isRelapse = env.now() - this.#recoveredAt < TROUBLE_MEMORY * config.electionMs;
     const fields = { reason: TEXTS[cause], peers: this.#peersBehind(cause).map(hexId) };
     log.warn(fields, "this member cannot serve, and sends its clients to the other members");
   }
@@ -309,10 +285,10 @@ export class ServiceCheck implements Part {
       this.absence = { ...this.absence, error: NO_PROGRESS, isStuck: false, forwardsRenewals: true };
     const { absence } = this;
     const mustWait =
-      this.#isRelapse && this.#others?.doServe && env.now() - this.#stuckAt < RELAPSE * config.electionMs;
+      this.#isRelapse && this.#others?.doServe && env.now() - this.#stuckAt < TROUBLE_MEMORY * config.electionMs;
     if (mustWait || this.#isTestingLink) return;
     this.#isTestingLink = true;
-    const isSound = isLeader || (await echoes(this.#replicator, role.leader, NOT_SERVING_AFTER));
+    const isSound = isLeader || (await echoes(this.#replicator, role.leader, this.#stuckAfterMs));
     this.#isTestingLink = false;
     if (this.absence !== absence || this.#replicator.role.leader !== role.leader) return;
     if (isSound) {

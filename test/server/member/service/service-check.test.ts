@@ -53,7 +53,7 @@ function follower(peers: Peers) {
   const after = async (ms: number, tickMs = 100) => {
     for (let passed = 0; passed < ms; passed += tickMs) {
       await env.advance(tickMs);
-      check.ticked(undefined);
+      check.ticked();
       if (pace.isSlow) machine.appliedIndex++;
       const hasLeader = world.leader !== 0n;
       if (hasLeader && (world.answersReads || pace.isSlow)) for (const resolve of confirmations.splice(0)) resolve();

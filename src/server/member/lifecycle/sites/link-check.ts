@@ -8,8 +8,9 @@ import { idOf, type MemberRecord } from "../joining/messages.ts";
 import { labelOf } from "../joining/presences.ts";
 
 /** In election timeouts. An echo over a long link may take four, and so may the call that asks for it. */
-const ECHO_TIMEOUT = 1;
 const QUESTION_TIMEOUT = 8;
+/** A call with a new TLS connection takes three round trips. */
+const CALL_ROUND_TRIPS = 4;
 
 export interface Reach {
   /** Hexadecimal ids. */
@@ -33,8 +34,13 @@ export async function testReach(replicator: Replicator, body: Buffer): Promise<R
   const tests = replicator.machine.cluster
     .members()
     .filter(({ id }) => id !== replicator.memberId && wanted.includes(hexId(id)))
-    .map(async ({ id }) => ((await echoes(replicator, id, ECHO_TIMEOUT)) ? [hexId(id)] : []));
+    .map(async ({ id }) => ((await echoes(replicator, id, echoTimeoutMs(replicator, id))) ? [hexId(id)] : []));
   return { reached: (await Promise.all(tests)).flat() };
+}
+
+function echoTimeoutMs({ config, transport }: Replicator, id: bigint): number {
+  const roundTripMs = Math.min(transport.roundTripMs(id) ?? 0, config.electionMs);
+  return Math.max(config.electionMs, CALL_ROUND_TRIPS * roundTripMs);
 }
 
 /** Runs on the leader, whose own links the replication tests. Returns why these members cannot be the voters now. */
