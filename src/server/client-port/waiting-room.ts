@@ -6,14 +6,11 @@ import { type FirstRequest, firstRequestOf } from "./first-request.ts";
 const CHECK_MS = 250;
 /** A member reads millions of keys in this time. gRPC clients give up a connection after it. */
 const MAX_WAIT_MS = 20_000;
-/** The wait for the status. A gRPC client dials its next address after 250 ms, so it uses a ready member first. */
-const MIN_WAIT_MS = 400;
-/** Refused clients return at once, so a crowd waits longer, or it would slow down the start. Commands dial for 2 s. */
-const CROWD = { connections: 20, waitMs: 1_200 };
-/** A refused client connects again within this time. */
-const RETURN_MS = 500;
-/** A client that was sent away uses its other endpoints for this time. etcd's Go client opens a new keep-alive stream after 500 ms. */
-const SENT_AWAY_MS = 700;
+/**
+ * The shortest wait at a member that is not ready. Its client uses other endpoints meanwhile: gRPC dials its next address after
+ * 250 ms, and etcd's Go client opens a new keep-alive stream after 500 ms. A refused client also connects again within this time.
+ */
+const MIN_WAIT_MS = 700;
 export const MAX_WAITING = 1_000;
 /** A connection that has sent more is paused. The others are read, so that they leave when their client does. */
 const MAX_READ_BYTES = 4_096;
@@ -67,7 +64,7 @@ export class WaitingRoom {
       this.#returning.delete(other);
     }
     this.#returning.delete(host);
-    this.#returning.set(host, now + RETURN_MS);
+    this.#returning.set(host, now + MIN_WAIT_MS);
   };
 
   /**
@@ -120,13 +117,12 @@ export class WaitingRoom {
     const check = (): void => {
       const offer = this.#offer(since);
       const waitedMs = env.now() - since;
-      const leastMs = this.#waiting.size > CROWD.connections ? CROWD.waitMs : MIN_WAIT_MS;
       const mayWantStatus = request === "status" || (request === "none" && !isReturning);
       const mayWantLocalRead = mayWantStatus || (request === "local read" && !(isHttp2 && isReturning));
-      if (offer === "everything" || (offer === "own state" && waitedMs >= Math.max(SENT_AWAY_MS, leastMs))) enter();
-      else if (offer === "status" && waitedMs >= (mayWantStatus ? leastMs : MAX_WAIT_MS)) enter();
-      else if (offer === "local reads" && waitedMs >= (mayWantLocalRead ? leastMs : MAX_WAIT_MS)) enter();
-      else if (offer === "rescue" && waitedMs >= leastMs) enter();
+      if (offer === "everything") enter();
+      else if (offer === "status" && waitedMs >= (mayWantStatus ? MIN_WAIT_MS : MAX_WAIT_MS)) enter();
+      else if (offer === "local reads" && waitedMs >= (mayWantLocalRead ? MIN_WAIT_MS : MAX_WAIT_MS)) enter();
+      else if ((offer === "own state" || offer === "rescue") && waitedMs >= MIN_WAIT_MS) enter();
       else if (waitedMs >= MAX_WAIT_MS || (offer === "nothing" && mayWantStatus)) dismiss();
       else timer = env.setTimer(check, CHECK_MS);
     };

@@ -72,7 +72,7 @@ describe.each([
   test("a call does not wait for a member that has withdrawn", async () => {
     const { env, served, connect } = openRoom("rescue");
     connect("call", call);
-    await env.advance(500);
+    await env.advance(750);
     expect(served).toEqual(["last call"]);
   });
 
