@@ -251,7 +251,7 @@ function createParts(
     enqueue: (input) => {
       if (input.kind !== "message" || timeline.firstElection.admits(input.message)) replicator.enqueue(input);
     },
-    routes: routesOf(parts, copies, inbox),
+    routes: routesOf(parts, copies),
     receiveSnapshot: async (message, file) => {
       await timeline.branches.checkSnapshot(message);
       await replicator.snapshotReceiver.receive(message, file);
@@ -393,7 +393,6 @@ function createCopies(replicator: Replicator, { corruptionAlarm }: Upkeep, { dis
 function routesOf(
   { replicator, access, leases, upkeep, cluster, archiver, audit, settings, reconnections }: MemberParts,
   copies: Copies,
-  inbox: PeerInbox,
 ): PeerHttpHandler {
   const { config, env } = replicator;
   const { cluster: members } = replicator.machine;

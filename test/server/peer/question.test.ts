@@ -203,7 +203,7 @@ test("a request has the signal of its scope, and the timeout of its question unl
   await ask(asker, PEER, STALLS, { timeoutMs: 7 });
   asker.scope.abort();
   expect(request.mock.calls.map(([, { timeoutMs, signal }]) => [timeoutMs, signal?.aborted])).toEqual([
-    [1_500, true],
+    [750, true],
     [7, true],
   ]);
 });

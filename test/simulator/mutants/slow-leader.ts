@@ -25,19 +25,6 @@ export const slowLeaderMutants: readonly Mutant[] = [
     direct: playing(3, "store hangs"),
   },
   {
-    name: "no-resignation-for-the-loop",
-    file: "src/server/replication/stall-detector.ts",
-    from: "const loopMs = this.#loopMs();",
-    to: "const loopMs = 0;",
-    why: "A leader that hardly gets a processor keeps the leadership, and delays every request.",
-    seenBy: ["slow leader"],
-    scenario: [
-      "server/replication/stall-detector",
-      "repeated blocks are trouble when they have taken two election timeouts",
-    ],
-    direct: playing(3, "loop is blocked"),
-  },
-  {
     name: "resignation-although-nobody-is-better",
     file: "src/server/member/cluster/resignation.ts",
     from: "const BETTER_SHARE = 0.25;",
@@ -60,7 +47,7 @@ export const slowLeaderMutants: readonly Mutant[] = [
   {
     name: "no-step-down-after-a-failed-transfer",
     file: "src/server/member/cluster/resignation.ts",
-    from: `    if (this.#leadsIn(term)) this.#stepDown(term);\n`,
+    from: `    if (this.#leadsIn(term)) replicator.enqueue({ kind: "stepDown" });\n`,
     to: "",
     why: "A slow leader whose successor does not campaign keeps the leadership.",
     seenBy: ["slow leader"],

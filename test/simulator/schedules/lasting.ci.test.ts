@@ -55,7 +55,7 @@ test.each(["out", "in", "in and out"])("a leader is replaced if large messages d
   }),
 );
 
-test("a leader that drops large messages resigns as soon for a huge write, and for a second time", () =>
+test("a leader that drops large messages resigns as soon for a huge write, and again after its pause", () =>
   inCluster(async ([leader, ...others], stage) => {
     narrow(stage, others, others, { bitsPerSecond: 10_000_000 });
     for (let times = 0; times < 2; times++) {
@@ -66,6 +66,7 @@ test("a leader that drops large messages resigns as soon for a huge write, and f
       expect(successor).toBeDefined();
       repair();
       await successor?.server.moveLeader(leader.server.memberId, PATIENT);
+      await stage.sleep(5_000);
     }
   }));
 
@@ -173,18 +174,17 @@ test("the pause between the resignations of a member doubles if nobody can tell 
   inCluster(
     async (hosts, stage) => {
       narrow(stage, hosts, hosts, WRONG_MTU);
-      const resignations = () => hosts.flatMap(({ logged }) => logged.match(/gives up the leadership/g) ?? []).length;
-      const counts: number[] = [];
-      for (let minute = 0; minute < 2; minute++) {
-        const before = resignations();
-        for (let put = 0; put < 30; put++) {
-          void tryPut(hosts.find(({ isLeader }) => isLeader) ?? hosts[0], "stuck", LARGE);
-          await stage.sleep(2_000);
-        }
-        counts.push(resignations() - before);
+      const times = new Map(hosts.map((host) => [host, [] as number[]]));
+      for (let second = 0; second < 120; second++) {
+        void tryPut(hosts.find(({ isLeader }) => isLeader) ?? hosts[0], "stuck", LARGE);
+        await stage.sleep(1_000);
+        for (const [{ logged }, own] of times)
+          if (own.length < (logged.match(/gives up the leadership/g)?.length ?? 0)) own.push(second);
       }
-      expect(counts[0]).toBeGreaterThan(2);
-      expect(counts[1]).toBeLessThanOrEqual(3);
+      expect(Math.max(...[...times.values()].map(({ length }) => length))).toBeGreaterThanOrEqual(4);
+      for (const own of times.values())
+        for (const [index, second] of own.slice(1).entries())
+          expect(second - must(own[index], "an earlier resignation")).toBeGreaterThanOrEqual(5 * 2 ** index);
     },
     [REACH.path],
   ));
