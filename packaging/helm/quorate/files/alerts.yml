@@ -79,7 +79,7 @@ groups:
           severity: warning
         annotations:
           summary: The member {{ $labels.instance }} is too slow to lead.
-          description: Its disk needs longer than an election timeout for a write, or it gets too little processor time.
+          description: Its disk needs longer than an election timeout for a write.
           runbook_url: DOCS/repair.md#a-slow-or-partitioned-member
 
       - alert: QuorateAlarm
