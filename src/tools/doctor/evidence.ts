@@ -141,6 +141,10 @@ export const needsPeers = (member: Patient): boolean =>
 
 export const isPartitioned = (member: Patient): boolean => member.vitals?.hasLeader === false && needsPeers(member);
 
+/** Whether the member lacks entries that were committed a sample earlier, and has applied none since. */
+export const isStuckBehind = ({ leader }: Evidence, { vitals, before }: Patient): boolean =>
+  vitals !== undefined && vitals.applied === before?.applied && vitals.applied < (leader?.before?.committed ?? 0);
+
 export const namesOf = (members: readonly { readonly name: string }[]): string[] => members.map(({ name }) => name);
 
 /** Returns the oldest vitals of a member within a time, from its current life. */

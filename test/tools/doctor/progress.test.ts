@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import type { NotServingCause } from "../../../src/api/condition.ts";
+import { Metrics } from "../../../src/tools/cli/connection/metrics.ts";
 import { shownLifecycle } from "../../../src/tools/doctor/diagnosis.ts";
 import { type Changes, diagnose, IDS, NOW, sample, vitalsOf } from "./made-up-cluster.ts";
 import { expectManual, kindsOf } from "./visit.ts";
@@ -29,6 +30,22 @@ test.for<Record<string, Changes>>([
   expectManual(problems[0]?.manual ?? "");
   expect(members[1]?.state).toBe("makes no progress");
   expect(members.map(shownLifecycle)).toEqual(["serving", undefined, "serving"]);
+});
+
+test("a voter that cannot catch up does not count for the next failure", () => {
+  const metrics = new Metrics('etcd_network_snapshot_receive_failures{From="a"} 4');
+  const stuck = (at: number) => vitalsOf("b", at, { state: "starting", applied: 10, committed: 10 });
+  const before = sample(1_000);
+  const { problems } = diagnose({
+    changed: { b: { vitals: stuck(NOW), metrics } },
+    history: [{ ...before, vitals: new Map([...before.vitals, ["b", stuck(before.at)]]) }],
+  });
+  expect(problems).toMatchObject([
+    {
+      meaning: expect.stringContaining("room for a second copy of the store"),
+      ifIgnored: expect.stringContaining("stops when one more member fails"),
+    },
+  ]);
 });
 
 test("a member that is behind keeps that finding, which then names the link", () => {

@@ -7,6 +7,7 @@ import {
   type Finding,
   isMoved,
   isPartitioned,
+  isStuckBehind,
   type Patient,
   type Rule,
 } from "../evidence.ts";
@@ -17,11 +18,17 @@ import { reserveText } from "./quorum.ts";
 const LONG_START_MS = 10 * MINUTE_MS;
 
 /** Returns a sentence if the member waits, or makes no progress. */
-function delayOf({ survey, leader }: Evidence, { state, vitals, before }: Patient): string | undefined {
+function delayOf(evidence: Evidence, member: Patient): string | undefined {
+  const { survey } = evidence;
+  const { state, vitals, metrics } = member;
   if (state?.reason !== undefined) return `It reports: ${state.reason}.`;
   if (vitals === undefined || (state?.name !== "joining" && state?.name !== "starting")) return undefined;
-  if (vitals.applied === before?.applied && vitals.applied < (leader?.before?.committed ?? 0))
-    return "It is behind, and applies no entries at the moment.";
+  if (isStuckBehind(evidence, member)) {
+    const hasFailed = metrics?.series("etcd_network_snapshot_receive_failures").some(({ value }) => value > 0);
+    return hasFailed
+      ? "It is behind, and has failed to receive a snapshot. Its disk needs room for a second copy of the store."
+      : "It is behind, and applies no entries at the moment.";
+  }
   const ageMs = survey.at - (vitals.measured?.startedAt ?? survey.at);
   return ageMs > LONG_START_MS ? `Its process has run for ${spanText(ageMs)}.` : undefined;
 }

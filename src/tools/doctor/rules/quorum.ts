@@ -8,6 +8,7 @@ import {
   type Evidence,
   isMoved,
   isPartitioned,
+  isStuckBehind,
   namesOf,
   needsPeers,
   type Patient,
@@ -122,8 +123,10 @@ export const noLeader: Rule = (evidence) => {
   };
 };
 
-export function reserveText({ voters, majority }: Evidence): string {
-  const spare = voters.filter(({ isAlive, vitals }) => isAlive && vitals?.hasLeader !== false).length - majority;
+export function reserveText(evidence: Evidence): string {
+  const works = (voter: Patient): boolean =>
+    voter.isAlive && voter.vitals?.hasLeader !== false && !isStuckBehind(evidence, voter);
+  const spare = evidence.voters.filter(works).length - evidence.majority;
   return spare > 0
     ? `The cluster works, and survives the loss of ${counted(spare, "more member")}.`
     : "The cluster works, but stops when one more member fails.";
