@@ -18,3 +18,17 @@ export async function onVolume(member: MemberProcess, bytes: number): Promise<Me
   const words = ["--mount", "sh", "-c", script, dataDir, binary, ...flags];
   return new MemberProcess(name, dataDir, clientPort, peerPort, words, "unshare", env);
 }
+
+/** The same member with its data on a tmpfs of this size, which ends with the member. This needs no root. */
+export async function onTmpfs(member: MemberProcess, bytes: number): Promise<MemberProcess> {
+  const { name, dataDir, clientPort, peerPort, flags, binary, env } = member;
+  await mkdir(dataDir);
+  const script = `mount -t tmpfs -o size=${bytes},mode=700 none "$0" && exec "$@"`;
+  const words = ["--map-root-user", "--mount", "sh", "-c", script, dataDir, binary, ...flags];
+  return new MemberProcess(name, dataDir, clientPort, peerPort, words, "unshare", env);
+}
+
+/** The data directory of a running member that has its own volume, as other processes reach it. */
+export function volumeOf({ pid, dataDir }: MemberProcess): string {
+  return `/proc/${pid}/root${dataDir}`;
+}

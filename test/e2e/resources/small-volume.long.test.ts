@@ -7,7 +7,7 @@ import { ControlGroup } from "../../support/control-group.ts";
 import { inParallel } from "../../support/harness.ts";
 import { metricsOf, sumOf } from "../../support/metrics.ts";
 import { until } from "../../support/until.ts";
-import { onVolume } from "../../support/volume.ts";
+import { onTmpfs, onVolume } from "../../support/volume.ts";
 
 const MIB = 2 ** 20;
 const VOLUME_MIB = 512;
@@ -108,4 +108,18 @@ test("with the setting, three members with the same small disk take overwrites",
     for (let i = 0; i < SMALL_VOLUME_MIB; i++) await put(cluster.client(cluster.member(writer)), String(writer));
   });
   for (const member of cluster.members) expect(member.log).not.toMatch(/NOSPACE|disk is full/);
+});
+
+test("with the setting, a follower on a small disk has room for a snapshot", { timeout: 300_000 }, async () => {
+  const cluster = await createCluster(3, [SETTING, "--snapshot-catchup-entries=1"]);
+  onTestFinished(() => cluster.destroy());
+  for (const member of [...cluster.members]) cluster.replace(member, await onTmpfs(member, SMALL_VOLUME_MIB * MIB));
+  await cluster.start();
+  const [client, follower] = [cluster.client(await cluster.leader()), await cluster.follower()];
+  for (let i = 0; i < SMALL_VOLUME_MIB / 2; i++) await put(client, "key");
+  follower.signal("SIGSTOP");
+  for (let i = 0; i < SMALL_VOLUME_MIB / 2; i++) await put(client, "key");
+  follower.signal("SIGCONT");
+  await follower.logged("received and saved database snapshot");
+  expect(follower.log).not.toContain("ENOSPC");
 });

@@ -78,6 +78,11 @@ export class DiskQuota {
     return Math.min(this.#configuredBytes, this.#sharedCapacity);
   }
 
+  /** A voter that receives a snapshot has two stores until the new one is complete. So a store above this size may never catch up. */
+  get twiceFittingBytes(): number {
+    return this.#otherVoters.length === 0 ? Number.POSITIVE_INFINITY : this.#sharedCapacity / 2;
+  }
+
   /** The member may clear its alarm below this size. */
   get disarmBytes(): number {
     const { disarmShare } = this.#deps.limits;
@@ -114,7 +119,8 @@ export class DiskQuota {
     if (!this.#isMeasured) return;
     this.#updatedStoreBytes = storeBytes();
     await this.#measure();
-    if (this.isLimitedByDisk) await Promise.all(this.#otherVoters.map((id) => this.#ask(id)));
+    const fitsTwice = this.#capacity.bytes / 2 >= this.#configuredBytes;
+    if (!fitsTwice) await Promise.all(this.#otherVoters.map((id) => this.#ask(id)));
     else this.#answers.clear();
     if (scope.hasEnded) return;
     this.#giveWayIfFull();

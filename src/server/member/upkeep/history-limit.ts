@@ -23,6 +23,8 @@ export interface HistoryLimitDeps extends Pick<Replicator, "env" | "scope" | "lo
   readonly isEnabled: boolean;
   /** Infinity: no limit. The disk quota changes with the free space of the voters: see DiskQuota.sharedBytes. */
   readonly quotaBytes: (quota: QuotaName) => number;
+  /** See DiskQuota.twiceFittingBytes. */
+  readonly twiceFittingBytes: () => number;
   readonly isLimitedByDisk: () => boolean;
   /** Called after every applied entry. */
   readonly usedBytes: (quota: QuotaName) => number;
@@ -70,6 +72,7 @@ const EXPLAIN_WAIT_MS = 300;
 const LEAP_WAIT_MS = 5_000;
 
 const byQuota = (value: (name: QuotaName) => number): ByQuota => ({ disk: value("disk"), memory: value("memory") });
+const currentOf = ({ used, history }: Pick<Survey, "used" | "history">, name: QuotaName) => used[name] - history[name];
 
 /**
  * Measures the history when the member nears a quota. With --auto-compaction-before-quota it compacts the oldest part, as
@@ -159,10 +162,10 @@ export class HistoryLimit {
   }
 
   get #isCurrent(): boolean {
-    const { mvcc, quotaBytes, hasOwnAlarm } = this.#deps;
+    const { mvcc, hasOwnAlarm } = this.#deps;
     const survey = this.#survey;
     if (survey?.revision !== mvcc.currentRevision || survey.compactRevision !== mvcc.compactRevision) return false;
-    if (quotaBytes("disk") < (1 - GROWTH_SHARE) * survey.quotas.disk) return false;
+    if (this.#quotaBytes("disk") < (1 - GROWTH_SHARE) * survey.quotas.disk) return false;
     return survey.hasOwnAlarm === hasOwnAlarm() && survey.compacts === this.#compacts;
   }
 
@@ -170,8 +173,17 @@ export class HistoryLimit {
     return this.#deps.isEnabled && this.#deps.mayCompact();
   }
 
+  /** The history leaves room on the disk for a snapshot, unless the current data nearly takes that room by itself. */
+  #quotaBytes(name: QuotaName, currentBytes = this.#survey ? currentOf(this.#survey, name) : 0): number {
+    const quotaBytes = this.#deps.quotaBytes(name);
+    if (name !== "disk" || !this.#compacts) return quotaBytes;
+    const twiceFitting = this.#deps.twiceFittingBytes();
+    return currentBytes < CROWDED_SHARE * twiceFitting ? Math.min(quotaBytes, twiceFitting) : quotaBytes;
+  }
+
+  /** Of the lowest quota that can apply, because only a survey knows the current data. */
   #share(name: QuotaName): number {
-    return this.#deps.usedBytes(name) / this.#deps.quotaBytes(name);
+    return this.#deps.usedBytes(name) / this.#quotaBytes(name, 0);
   }
 
   #needed(name: QuotaName): number {
@@ -180,16 +192,17 @@ export class HistoryLimit {
 
   #usage({ used, history }: Survey, name: QuotaName, wantedBytes = 0): Usage {
     const wanted = name === "disk" ? wantedBytes : 0;
-    return { quota: this.#deps.quotaBytes(name), used: used[name], history: history[name], wanted };
+    const quota = this.#quotaBytes(name, currentOf({ used, history }, name) + wanted);
+    return { quota, used: used[name], history: history[name], wanted };
   }
 
   #isDue(): boolean {
-    const { env, quotaBytes, hasOwnAlarm } = this.#deps;
+    const { env, hasOwnAlarm } = this.#deps;
     const rest = hasOwnAlarm() ? ALARM_REST : USUAL_REST;
     if (env.now() - this.#checkedAt >= Math.max(rest.ms, this.#surveyMs / rest.share)) return true;
     if (this.#hasFailed) return false;
     const dueShare = (name: QuotaName): number => Math.max(COMPACT_SHARE, this.shares ? this.#dueShares[name] : 0);
-    return QUOTAS.some((name) => this.#needed(name) / quotaBytes(name) >= dueShare(name));
+    return QUOTAS.some((name) => this.#needed(name) / this.#quotaBytes(name) >= dueShare(name));
   }
 
   #pause(): void {
@@ -251,7 +264,7 @@ export class HistoryLimit {
     this.#surveyMs = env.now() - startedAt;
     const gains = walk.gains();
     const history = byQuota((name) => gains.at(-1)?.[name] ?? 0);
-    const quotas = byQuota(this.#deps.quotaBytes);
+    const quotas = byQuota((name) => this.#quotaBytes(name, currentOf({ used, history }, name)));
     return {
       revision,
       compactRevision,
@@ -264,8 +277,8 @@ export class HistoryLimit {
     };
   }
 
-  #warnIfCrowded({ quotas, used, history }: Survey): void {
-    const currentShare = (name: QuotaName): number => (used[name] - history[name]) / quotas[name];
+  #warnIfCrowded(survey: Survey): void {
+    const currentShare = (name: QuotaName): number => currentOf(survey, name) / survey.quotas[name];
     const name = QUOTAS.find((each) => currentShare(each) >= CROWDED_SHARE);
     if (name === undefined || this.#hasWarned) return;
     this.#hasWarned = true;

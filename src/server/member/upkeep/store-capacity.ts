@@ -25,10 +25,10 @@ export class StoreCapacity {
   }
 
   record(at: number, storeBytes: number, freeBytes: number): void {
-    // Some file systems always report 0, and root can write although ext4 reports 0. On a disk that really has no byte left, an
-    // alarm comes too late.
-    if (!(freeBytes > 0 && Number.isFinite(freeBytes))) return;
+    if (!Number.isFinite(freeBytes)) return;
     this.#mostFreeBytes = Math.max(this.#mostFreeBytes, freeBytes);
+    // Some file systems always report 0.
+    if (this.#mostFreeBytes === 0) return;
     const measured = Math.max(1, Math.floor(storeBytes + freeBytes - this.#reserveFor(storeBytes)));
     const explained = this.#bytes - BYTES_PER_STORED_BYTE * Math.max(0, storeBytes - this.#storeBytes);
     this.#storeBytes = storeBytes;

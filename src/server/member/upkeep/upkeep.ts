@@ -141,6 +141,7 @@ export class Upkeep implements Part {
       ...commonDeps(this.#replicator),
       isEnabled: config.compactsBeforeQuota,
       quotaBytes: (quota) => (quota === "disk" ? this.disk.sharedBytes : this.memory.quotaBytes),
+      twiceFittingBytes: () => this.disk.twiceFittingBytes,
       isLimitedByDisk: () => this.disk.isLimitedByDisk,
       usedBytes: (quota) => (quota === "disk" ? knownBytes() : stateBytes()),
       droppedBytes: () => backend.droppedBytes,

@@ -552,6 +552,26 @@ describe("a disk that is smaller than the quota", () => {
     expect(alarmChanges()).toEqual([RAISE, DISARM]);
   });
 
+  test("a disk without a single free byte is full", async () => {
+    await openOn(512, 100);
+    volume = 100 * MIB;
+    await env.advance(15_000);
+    expect(alarmChanges()).toEqual([RAISE]);
+  });
+
+  test.each<[number, typeof peers, number]>([
+    [512, [500, 500], 250],
+    [512, [400, "silent"], 244],
+    [3_000, [3_000, 3_000], 1_500],
+    [512, [8_000, 8_000], 4_000],
+    [512, ["silent", "unsupported"], Number.POSITIVE_INFINITY],
+    [512, [], Number.POSITIVE_INFINITY],
+  ])("on %d MiB beside %j, a store of %d MiB leaves room for a snapshot", async (volumeMib, others, storeMib) => {
+    peers = others.map((peer) => (typeof peer === "number" ? peer * MIB : peer));
+    await openOn(volumeMib, 0);
+    expect(diskQuota.twiceFittingBytes).toBe(storeMib * MIB);
+  });
+
   test("members that fill one disk together are noticed without a delay", async () => {
     await openOn(512, 0);
     for (let storeMib = 5; storeMib <= 160; storeMib += 5) {
