@@ -4,5 +4,5 @@ export type MemberEnd =
   | { readonly reason: "stopped" }
   /** It was removed from its cluster. Its data directory is of no more use. */
   | { readonly reason: "removed" }
-  /** It could not go on, for example because the disk is full. The other members continue. */
+  /** It could not go on, for example because the disk has failed. The other members continue. */
   | { readonly reason: "failed"; readonly error: unknown };

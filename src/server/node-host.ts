@@ -36,7 +36,7 @@ import type { RegistryConfig } from "./config/discovery.ts";
 import { ConfigError } from "./config/flag-values.ts";
 import { sharedSettings } from "./config/shared-settings.ts";
 import { DataWatch } from "./datadir/files/data-watch.ts";
-import { waitingForRoom } from "./datadir/files/full-disk.ts";
+import { FullDisk } from "./datadir/files/full-disk.ts";
 import { EntryDeaths } from "./datadir/start/entry-deaths.ts";
 import { nextStartCheck } from "./datadir/start/next-start.ts";
 import { waitForPredecessor } from "./datadir/start/predecessor.ts";
@@ -137,6 +137,7 @@ export async function createNodeHost(
   const checkAddresses = config.sharesPorts ? async () => undefined : openPorts;
   const dataWatch = new DataWatch(config, env);
   const disk = dataWatch.guard(nodeDisk);
+  const fullDisk = new FullDisk(log);
   const nextSlice: NextSlice = (kind) => claimSlice(env.scheduler.lanes[kind]);
   const { closeConnections, ...access } = peerAccess(config, env, peers);
   // A generated certificate has its own warning, with other advice.
@@ -150,6 +151,7 @@ export async function createNodeHost(
     observer,
     disk: config.unsafeNoFsync ? withoutSync(disk) : disk,
     dataWatch,
+    fullDisk,
     openEntryDeaths: (data) => EntryDeaths.open(config, data, log),
     sharedSettings: () => sharedSettings(config, clients, peers),
     checkNextStart: nextStartCheck(config, { log, readConfig, openTokenSigner }),
@@ -205,7 +207,7 @@ export async function createNodeHost(
         loadBytes,
         largeBytes: isForRepair ? Number.POSITIVE_INFINITY : limits.largeStoreBytes,
         onMuchRead: pressure.checkNow,
-        ...(onFailure !== undefined && { repeatWrite: waitingForRoom(env, log) }),
+        ...(onFailure !== undefined && { repeatWrite: fullDisk.repeatWrite }),
         onKeyFileError: (error) =>
           log.warn({ error: String(error) }, "could not use a key file; starts and hashes take longer"),
       });

@@ -1,7 +1,7 @@
 /**
  * The operations that storage needs from a file system. node-disk.ts implements them with Node. The simulator
- * implements them with torn writes and lost data. Paths are separated by "/". After any error except a missing file,
- * the member stops.
+ * implements them with torn writes and lost data. Paths are separated by "/". After any error except a missing file
+ * or a full disk, the member stops.
  */
 export interface Disk {
   /** Creates the directory and its parents with mode 0700. Their names are durable when it resolves. */
@@ -35,8 +35,8 @@ export interface Disk {
   freeBytes?(directory: string): Promise<number>;
 }
 
-/** Runs a write to a fixed position of a file, and may repeat it after a failure. */
-export type WriteRepeater = (write: () => Promise<void>) => Promise<void>;
+/** Runs a step that needs room on the disk, and may repeat it if the disk is full. */
+export type WriteRepeater = <T>(write: () => Promise<T>) => Promise<T>;
 
 export const writeOnce: WriteRepeater = (write) => write();
 

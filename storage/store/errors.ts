@@ -31,7 +31,10 @@ function isDamage(cause: Error): boolean {
 
 /** Also true if the quota of the file system is used up. */
 export function isDiskFull(error: unknown): boolean {
-  return ["ENOSPC", "EDQUOT"].includes(codeOf(rootCause(error)) ?? "");
+  const cause = rootCause(error);
+  // LevelDB only passes on the text of the system's error.
+  if (codeOf(cause) === "LEVEL_IO_ERROR") return /(no space left on device|quota exceeded)$/i.test(cause.message);
+  return ["ENOSPC", "EDQUOT"].includes(codeOf(cause) ?? "");
 }
 
 export function noRoomError(path: string): BackendError {

@@ -83,7 +83,8 @@ export class IndexFile {
 
   #write(entries: Buffer, at: number): Promise<void> {
     return this.#inTurn(async () => {
-      await closing((await this.#disk.open(this.#path)) ?? (await this.#disk.create(this.#path)), async (file) => {
+      const open = async () => (await this.#disk.open(this.#path)) ?? (await this.#disk.create(this.#path));
+      await closing(await this.#repeatWrite(open), async (file) => {
         await this.#repeatWrite(() => file.write(entries, at));
         await file.sync();
       });

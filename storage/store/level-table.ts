@@ -2,6 +2,8 @@
 import { setImmediate } from "node:timers/promises";
 import { ClassicLevel } from "classic-level";
 import { must } from "../../raft/assert.ts";
+import { nodeDiskUsage } from "../disk/disk-usage.ts";
+import { nodeDisk } from "../disk/node-disk.ts";
 import { checkedFiles } from "../leveldb/manifest.ts";
 import { newestRows } from "../leveldb/versions.ts";
 import { DamageError } from "./errors.ts";
@@ -24,23 +26,45 @@ export async function readLevelTable(
   }
   if (rows.size === 0 && !mayBeNew) throw new DamageError("its table is missing or empty");
   let db: ClassicLevel<Buffer, Buffer> | undefined;
+  let writtenSeal = rows.get(SEAL);
+  /** The error of the last write. */
+  let failure: unknown;
   const open = async (): Promise<void> => {
     db = new ClassicLevel(path, OPTIONS);
     await db.open();
-    if (db.getSync(Buffer.from(SEAL))?.toString() === rows.get(SEAL)) return;
+    // A write that has failed may be complete.
+    if ([writtenSeal, rows.get(SEAL)].includes(db.getSync(Buffer.from(SEAL))?.toString())) return;
     await db.close();
     throw Object.assign(new Error("another process has written to the table since it was read"), {
       code: "LEVEL_LOCKED",
     });
   };
+  /** After a failed write, LevelDB's log may end within a record, and would lose all later ones. A recovery begins a new log. */
+  const recover = async (): Promise<void> => {
+    // Each recovery that fails can leave an empty log behind.
+    const freeBytes = await nodeDiskUsage.freeBytes(path).catch(() => Number.POSITIVE_INFINITY);
+    if (freeBytes < OPTIONS.writeBufferSize) throw failure;
+    await db?.close();
+    await open();
+    // LevelDB does not sync its last rename.
+    await nodeDisk.syncDirectory(path);
+    failure = undefined;
+  };
   const write = async (changes: Changes): Promise<void> => {
+    if (failure !== undefined) await recover();
     const batch = must(db, "the store is read-only").batch();
     for (const [key, value] of changes) {
       if (value === null) batch.del(Buffer.from(key, "latin1"));
       else batch.put(Buffer.from(key, "latin1"), Buffer.from(value, "latin1"));
       if (batch.length % BATCH_ROWS === 0) await nextSlice("flushes");
     }
-    await batch.write({ sync: true });
+    try {
+      await batch.write({ sync: true });
+    } catch (error) {
+      failure = error;
+      throw error;
+    }
+    writtenSeal = rows.get(SEAL);
   };
   return { rows, open, write, nextSlice, close: async () => await db?.close() };
 }

@@ -218,7 +218,7 @@ export class SegmentFile {
     const index = this.#index;
     // A row of this size has its own block, so that a read of a small row does not read it.
     const largeBytes = 4 * blockBytes;
-    this.#file ??= await disk.create(this.#path);
+    this.#file ??= await repeatWrite(() => disk.create(this.#path));
     const file = this.#file;
     let memory = Buffer.alloc(0);
     while (this.rows < to) {

@@ -1,7 +1,7 @@
 import { writeOnce } from "../disk/disk.ts";
 import { slices } from "../row-slices.ts";
 import { latin1 } from "../schema.ts";
-import { DamageError } from "./errors.ts";
+import { DamageError, isDiskFull } from "./errors.ts";
 import { indexNameOf } from "./index-file.ts";
 import { asideNameOf, keyNameOf } from "./key-file.ts";
 import { bytesOfRecord, Segment, type SegmentState, Segments } from "./segment.ts";
@@ -55,6 +55,8 @@ export class SegmentSet {
   #copyingTails: Promise<void> | undefined;
   /** Segments that were replaced, but are still read. */
   readonly #retired = new Set<Segment>();
+  /** The result of `rewrite`, until it replaces its originals or is removed. */
+  #copy: Segments | undefined;
   /** The size of the files that the table lists. */
   bytes = 0;
 
@@ -212,7 +214,7 @@ export class SegmentSet {
   /** The commit: one synced batch of the table has the changes and the new length of each segment. */
   async #commitLengths(states: readonly SegmentState[], changes: Changes): Promise<void> {
     for (const state of states) changes.set(RECORDS + state.segment.file.name, latin1(state.segment.record(state)));
-    await this.#table.write(changes);
+    await this.#table.write(changes, this.#settings.repeatWrite);
     for (const state of states) state.segment.committed = state;
     this.bytes = sum(this.segments.all, ({ file }) => file.bytes);
   }
@@ -269,6 +271,7 @@ export class SegmentSet {
       }
       await this.#writeAndSync(copy.changes());
       for (const segment of copy.all) segment.seal();
+      this.#copy = copy;
       return { states, copy };
     } catch (error) {
       // A full disk needs the space. Remaining files are unlisted at the next start.
@@ -277,8 +280,29 @@ export class SegmentSet {
     }
   }
 
+  get hasCopy(): boolean {
+    return this.#copy !== undefined;
+  }
+
+  async removeCopy(): Promise<void> {
+    const segments = this.#copy?.all ?? [];
+    this.#copy = undefined;
+    await Promise.all(segments.map(({ file }) => file.remove()));
+  }
+
+  /** A finished copy waits for the running flush. So it must give up its room if that flush finds the disk full. */
+  async writeBeforeCopy<T>(write: () => Promise<T>): Promise<T> {
+    try {
+      return await write();
+    } catch (error) {
+      if (isDiskFull(error)) await this.removeCopy();
+      throw error;
+    }
+  }
+
   /** Puts the copy in the place of its originals at once, and commits that. No other commit may run or wait. */
   async replace({ states, copy }: Rewritten): Promise<void> {
+    this.#copy = undefined;
     const repeatDrops = (stateOf: (segment: Segment) => SegmentState): void => {
       for (const { segment, dropped } of states) {
         const { index } = segment;

@@ -11,10 +11,12 @@ import type {
   SlowReads,
 } from "../backend.ts";
 import type { ChunkReader } from "../chunk-reader.ts";
+import { type WriteRepeater, writeOnce } from "../disk/disk.ts";
 import { slices } from "../row-slices.ts";
 import { BUCKETS, CONSISTENT_INDEX, encodeUint64, isRevisionKey, mainOf } from "../schema.ts";
 import { BackendError, DamageError, isDiskFull, noRoomError, openError, operationError } from "./errors.ts";
 import { ReadDelays } from "./read-delays.ts";
+import { LOG_ROOM_BYTES, oneByOne, roomToRewrite } from "./rewrite-room.ts";
 import { RowCache } from "./row-cache.ts";
 import { changeOf } from "./row-index.ts";
 import { before, type Segment, type SegmentState } from "./segment.ts";
@@ -63,10 +65,6 @@ const READ_REPORT_BYTES = 2 << 20;
 const LOADED_ROWS = 1_000;
 /** The memory of a staged row of the table besides its bytes: a string, a buffer and a place in a map. */
 const ROW_OVERHEAD_BYTES = 200;
-/** A rewrite leaves this much of the disk for flushes, because a failed flush stops the member. */
-const SPARE_BYTES = 16 << 20;
-/** What frees nothing must leave all the room that the log may need: key files, and a rewrite whose originals a snapshot keeps. */
-const LOG_ROOM_BYTES = 512 << 20;
 /** Synchronous reads are fastest for blocks in the page cache. `getMany` reads asynchronously after this time. */
 const BLOCKING_MS = 4;
 /** The number of its asynchronous reads at a time. Each takes a thread of the pool that also writes the log. */
@@ -99,7 +97,10 @@ export class SegmentStore implements Backend {
 
   /** For a new store. An existing one needs `open`. */
   constructor(options: StoreOptions, file: TableFile) {
-    this.#settings = { ...DEFAULTS, ...options, onDamage: (description) => this.integrity.onDamage?.(description) };
+    const onDamage = (description: string) => this.integrity.onDamage?.(description);
+    const repeatWrite: WriteRepeater = (write) =>
+      (options.repeatWrite ?? writeOnce)(() => this.#files.writeBeforeCopy(write));
+    this.#settings = { ...DEFAULTS, ...options, onDamage, repeatWrite };
     this.#table = new Table(file);
     this.#nextSlice = file.nextSlice;
     this.#files = new SegmentSet(this.#settings, this.#table);
@@ -393,53 +394,47 @@ export class SegmentStore implements Backend {
   }
 
   async #defragment({ minShare = 0, flushed = () => this.flush(), onProgress }: DefragmentOptions): Promise<void> {
+    const groups = this.#files.sealGroups(minShare);
+    if (groups.length > 0) await flushed();
+    const skipped: Segment[][] = [];
+    for (const [done, group] of groups.entries()) {
+      if (await this.#rewrite(group)) onProgress?.((done + 1) / groups.length);
+      else skipped.push(group);
+    }
+    let isDiskTooFull = false;
+    for (const single of oneByOne(skipped)) if (!(await this.#rewrite(single))) isDiskTooFull = true;
+    if (isDiskTooFull) throw noRoomError(this.#settings.directory);
+  }
+
+  /** Resolves with false if the disk has no room for the copy. The store is then as it was. */
+  async #rewrite(group: readonly Segment[]): Promise<boolean> {
     const beforeSlice = async (): Promise<void> => {
       await this.#nextSlice?.("walks");
       if (this.#closing !== undefined) throw new Error("the store was closed");
     };
-    const groups = this.#files.sealGroups(minShare);
-    if (groups.length > 0) await flushed();
-    let isDiskTooFull = false;
-    for (const [done, group] of groups.entries()) {
-      const freeBytes = this.#settings.freeBytes ? await this.#settings.freeBytes() : Number.POSITIVE_INFINITY;
-      if (!this.#fits(group, freeBytes)) {
-        // A later group may be smaller.
-        isDiskTooFull = true;
-        continue;
-      }
-      // A member that stops does not flush any more.
-      if (group.some(({ committed, index }) => committed.rows < index.count)) return;
-      const rewritten = await this.#files.rewrite(group, beforeSlice).catch((error: unknown) => {
-        // The store is as it was, and may still have room for its flushes.
-        throw isDiskFull(error) ? operationError(error, this.#settings.directory) : this.#copyFailed(error);
-      });
-      // A running flush refers to the old segments. This loop resumes before the caller of that flush can start another.
-      while (this.#flush !== undefined) await this.#commit.catch(() => undefined);
-      if (this.#hasFailed) {
-        await Promise.allSettled(rewritten.copy.all.map(({ file }) => file.close()));
-        return await this.#commit;
-      }
-      // A snapshot may have begun during the rewrite.
-      if (!this.#fits(group, freeBytes)) {
-        await this.#guarded(Promise.all(rewritten.copy.all.map(({ file }) => file.remove())));
-        isDiskTooFull = true;
-        continue;
-      }
-      this.#commit = this.#guarded(this.#files.replace(rewritten));
-      await this.#commit;
-      onProgress?.((done + 1) / groups.length);
+    const freeBytes = this.#settings.freeBytes ? await this.#settings.freeBytes() : Number.POSITIVE_INFINITY;
+    const fits = (): boolean => roomToRewrite(group, this.hasSnapshots) <= freeBytes;
+    if (!fits()) return false;
+    // A member that stops does not flush any more.
+    if (group.some(({ committed, index }) => committed.rows < index.count)) return true;
+    const rewritten = await this.#files.rewrite(group, beforeSlice).catch((error: unknown) => {
+      if (!isDiskFull(error)) throw this.#copyFailed(error);
+    });
+    if (rewritten === undefined) return false;
+    // A running flush refers to the old segments. This loop resumes before the caller of that flush can start another.
+    while (this.#flush !== undefined) await this.#commit.catch(() => undefined);
+    if (this.#hasFailed) {
+      await Promise.allSettled(rewritten.copy.all.map(({ file }) => file.close()));
+      return await this.#commit.then(() => true);
     }
-    if (isDiskTooFull) throw noRoomError(this.#settings.directory);
-  }
-
-  /** Whether the disk has room for a copy of the rows that these segments keep. */
-  #fits(group: readonly Segment[], freeBytes: number): boolean {
-    const keptBytes = group.reduce(
-      (sum, { file, droppedShare }) => sum + (file.bytes + file.keyFile.bytes) * (1 - droppedShare),
-      0,
-    );
-    const isRetained = this.hasSnapshots && group.some(({ users }) => users > 1);
-    return keptBytes === 0 || keptBytes + (isRetained ? LOG_ROOM_BYTES : SPARE_BYTES) <= freeBytes;
+    // A flush may have needed the room of the copy, or a snapshot may have begun during the rewrite.
+    if (!this.#files.hasCopy || !fits()) {
+      await this.#guarded(this.#files.removeCopy());
+      return false;
+    }
+    this.#commit = this.#guarded(this.#files.replace(rewritten));
+    await this.#commit;
+    return true;
   }
 
   #guarded<T>(work: Promise<T>): Promise<T> {

@@ -1,4 +1,5 @@
 import type { Rows } from "../backend.ts";
+import { writeOnce } from "../disk/disk.ts";
 import { lowerBound } from "../mvcc/lower-bound.ts";
 import { latin1 } from "../schema.ts";
 import { DamageError } from "./errors.ts";
@@ -13,7 +14,10 @@ export type NextSlice = (kind: "walks" | "flushes") => Promise<void>;
 export interface TableFile {
   /** The table owns the map from now on. */
   readonly rows: Map<string, string>;
-  /** Makes all of the changes durable or none. `rows` already has them. Only one write runs at a time. */
+  /**
+   * Makes all of the changes durable or none. `rows` already has them. Only one write runs at a time. If the disk is full, it may be
+   * repeated with the same changes.
+   */
   write(changes: Changes): Promise<void>;
   close(): Promise<void>;
   /** Without it, long work does not pause. */
@@ -75,7 +79,7 @@ export class Table {
     return this.#flushing;
   }
 
-  async write(changes: Changes): Promise<void> {
+  async write(changes: Changes, repeatWrite = writeOnce): Promise<void> {
     for (const [key, value] of changes) {
       const before = this.#rows.get(key);
       if (before !== undefined) this.#count(key, before, -1);
@@ -84,7 +88,8 @@ export class Table {
     }
     if (changes === this.#flushing) this.#flushing = new Map();
     this.#rows.set(SEAL, String(this.#sum));
-    await this.#file.write(changes.set(SEAL, String(this.#sum)));
+    changes.set(SEAL, String(this.#sum));
+    await repeatWrite(() => this.#file.write(changes));
   }
 
   #count(key: string, value: string, sign: number): string {

@@ -14,7 +14,7 @@ import { Metadata } from "../../proto/generated/etcdserverpb.ts";
 import * as walpb from "../../proto/generated/walpb.ts";
 import { assert } from "../../raft/assert.ts";
 import type { HardState } from "../../raft/types.ts";
-import type { Disk, DiskFile } from "../disk/disk.ts";
+import { type Disk, type DiskFile, type WriteRepeater, writeOnce } from "../disk/disk.ts";
 import type { LogPoint, Wal, WalBatch, WalEntries, WalMetadata, WalOptions, WalReplay } from "./wal.ts";
 import { Backlog } from "./wal-backlog.ts";
 import { batchBound, checkBatch, needsSync, writeBatch } from "./wal-batch.ts";
@@ -199,6 +199,7 @@ class Log implements Wal {
   readonly #disk: Disk;
   readonly #directory: string;
   readonly #options: WalOptions;
+  readonly #repeatWrite: WriteRepeater;
   readonly #metadataBytes: Buffer;
   readonly #index: WalIndex;
   readonly #reader: WalReader;
@@ -229,6 +230,7 @@ class Log implements Wal {
     this.#disk = disk;
     this.#directory = directory;
     this.#options = options;
+    this.#repeatWrite = options.repeatWrite ?? writeOnce;
     this.#metadataBytes = state.metadataBytes;
     this.#hardState = state.hardState;
     this.#index = state.index;
@@ -424,7 +426,7 @@ class Log implements Wal {
       await file.writeSynced(writer.bytes, offset);
       onSynced?.();
     } else {
-      await file.write(writer.bytes, offset);
+      await this.#repeatWrite(() => file.write(writer.bytes, offset));
     }
     this.#options.onWrite?.(writer.length);
     this.#tail.offset = offset + writer.length;
@@ -443,7 +445,8 @@ class Log implements Wal {
   async #roll(): Promise<void> {
     if (!this.#tail.synced) await this.#sync();
     // An early attempt may have failed because the disk was full for a moment.
-    const { file, bytes } = (await this.#prepared?.catch(() => undefined)) ?? (await this.#prepare());
+    const early = await this.#prepared?.catch(() => undefined);
+    const { file, bytes } = early ?? (await this.#repeatWrite(() => this.#prepare()));
     const writer = this.#writer;
     writer.start();
     writer.seed();
@@ -473,7 +476,7 @@ class Log implements Wal {
     this.#prepared = preparing;
     preparing.catch(() => {
       // This error needs no report. The current segment still has space. If the segment cannot be created when it is
-      // needed, the append fails.
+      // needed, the append waits or fails.
       this.#prepared = undefined;
       this.#prepareFrom = this.#tail.offset + this.#tail.bytes / RETRY_PARTS;
     });

@@ -1,4 +1,5 @@
 import type { Entry, EntryList, HardState } from "../../raft/types.ts";
+import type { WriteRepeater } from "../disk/disk.ts";
 
 /**
  * The write-ahead log. It contains the persistent state of Raft: this member's entries, term and vote. The format
@@ -30,6 +31,8 @@ export interface WalOptions {
   readonly segmentBytes: number;
   /** If the entries after the state store take more memory than this, they stay on the disk (wal-backlog.ts). */
   readonly loadedBytes?: number;
+  /** Runs the steps of an append that need room. Default: `writeOnce`. */
+  readonly repeatWrite?: WriteRepeater | undefined;
   /** Called when a sync starts. The returned function is called when it has succeeded. */
   readonly onSync?: () => () => void;
   /** Called after records were written, with their size. */

@@ -1,7 +1,6 @@
 import { constants } from "node:os";
 import { setImmediate } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { waitingForRoom } from "../../src/server/datadir/files/full-disk.ts";
 import type { Backend } from "../../storage/backend.ts";
 import { MemoryDisk } from "../../storage/disk/memory-disk.ts";
 import { revisionKey } from "../../storage/schema.ts";
@@ -9,9 +8,7 @@ import { BackendError, isDiskFull, isStoreDamage } from "../../storage/store/err
 import { openMemoryStore } from "../../storage/store/memory-store.ts";
 import { agree } from "../support/agree.ts";
 import { effort } from "../support/effort.ts";
-import { FakeEnv } from "../support/fake-env.ts";
 import { createRandom, type Random } from "../support/random.ts";
-import { silent } from "../support/silent-logger.ts";
 import { contentOf, noise, readAndClose, TINY } from "./store-fixtures.ts";
 import { segmentsOn, slowDisk, Workload } from "./store-workload.ts";
 
@@ -158,7 +155,7 @@ test.each([
     const content = await contentOf(store);
     let left = at;
     disk.before = ({ kind, path }) => {
-      if (path.endsWith(".seg") && ["create", "write", "sync"].includes(kind) && --left === 0) {
+      if (path.endsWith(".seg") && ["create", "write", "sync"].includes(kind) && --left <= 0) {
         throw Object.assign(new Error(message), fields);
       }
     };
@@ -166,7 +163,7 @@ test.each([
     isReached = left <= 0;
     expect(isFull).toBe(isReached);
     expect(segmentsOn(disk).reduce((sum, path) => sum + disk.peek(path).length, 0)).toBeLessThan(store.inUseBytes);
-    left = -1;
+    left = Number.POSITIVE_INFINITY;
     await store.defragment();
     expect([store.droppedBytes, failures]).toEqual([0, []]);
     await expectOneOf([Promise.resolve(content)], disk, `operation ${at}`);
@@ -176,12 +173,12 @@ test.each([
 test("a rewrite does not begin if it would take the last free space", async () => {
   const disk = new MemoryDisk();
   await (await filled(disk, createRandom(1))).close();
-  let free = 16 << 20;
+  let free = 20;
   const store = await openMemoryStore({ disk, directory: "/state", ...TINY, freeBytes: async () => free });
   const [files, content] = [segmentsOn(disk), await contentOf(store)];
   expect(await store.defragment().then(() => false, isDiskFull)).toBe(true);
   expect(files).toEqual(expect.arrayContaining(segmentsOn(disk)));
-  free = 17 << 20;
+  free = 2 * TINY.segmentBytes;
   await store.defragment();
   agree([store.droppedBytes, await contentOf(store)], [0, content], "after the rewrite");
 });
@@ -241,30 +238,4 @@ test.each<[string, (store: Backend) => Promise<unknown>]>([
     );
   }
   expect(failures).toHaveLength(1);
-});
-
-test.each([".seg", ".idx"])("a flush waits for room in its %s file, but not for ever", async (ending) => {
-  const [disk, env] = [new MemoryDisk(), new FakeEnv()];
-  const repeatWrite = waitingForRoom(env, silent);
-  const store = await openMemoryStore({ disk, directory: "/state", ...TINY, repeatWrite, now: () => 0 });
-  /** Resolves with the outcome of a flush that begins on a full disk, and with the time that it has taken. */
-  const flushWhileFull = async (revision: number, fullMs: number) => {
-    const startedAt = env.now();
-    disk.before = ({ kind, path }) => {
-      if (kind === "write" && path.endsWith(ending) && env.now() < startedAt + fullMs)
-        throw Object.assign(new Error("no space left on device"), { code: "ENOSPC" });
-    };
-    store.put("key", revisionKey(revision, 0), Buffer.from("value"));
-    let outcome: string | undefined;
-    store.flush().then(
-      () => (outcome = "flushed"),
-      (error) => (outcome = isDiskFull(error) ? "full" : `${error}`),
-    );
-    for (await env.settle(); outcome === undefined; await env.advance(200));
-    return [outcome, Math.round((env.now() - startedAt) / 1_000)];
-  };
-  expect(await flushWhileFull(1, 10_000)).toEqual(["flushed", 10]);
-  const content = await contentOf(store);
-  expect(await flushWhileFull(2, Number.POSITIVE_INFINITY)).toEqual(["full", 30]);
-  agree(await readAndClose(openOn(disk.crash(() => 0))), content);
 });

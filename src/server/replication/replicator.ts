@@ -25,6 +25,7 @@ import { QuietLog } from "../../platform/logging/quiet-log.ts";
 import type { Observer } from "../../platform/metrics/observer.ts";
 import { type Config, requestTimeoutMs } from "../config/config.ts";
 import { HEAL_ADVICE } from "../datadir/files/damaged-data.ts";
+import type { FullDisk } from "../datadir/files/full-disk.ts";
 import { memberDirOf } from "../datadir/files/state-files.ts";
 import { type MemberData, release } from "../datadir/start/member-data.ts";
 import type { PeerTransport } from "../peer/transport.ts";
@@ -51,6 +52,8 @@ export interface ReplicatorDeps {
   /** The disk for received snapshots, and how to open a store built from one. Their failures are not fatal. */
   readonly disk: Disk;
   readonly openBackend: (path: string) => Promise<Backend>;
+  /** Without it, a write that finds the disk full is fatal. */
+  readonly fullDisk?: FullDisk | undefined;
   /** Measures all lives of this process. */
   readonly observer: Observer;
   /** The member cannot continue. The process must end with an error. */
@@ -200,6 +203,11 @@ export class Replicator {
   run(parts: readonly Part[]): void {
     this.#parts = [...parts, this.#v2Writes];
     this.#setPeers();
+    this.#deps.fullDisk?.waitWhileRunning({
+      pause: () => this.scope.sleep(this.config.heartbeatMs),
+      isStopping: () => this.isStopping,
+      makeRoom: () => this.#logCutter.makeRoom(),
+    });
     this.#node.start(this.#parts);
     this.#logCutter.start();
     for (const part of parts) part.start?.();

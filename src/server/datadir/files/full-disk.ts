@@ -1,30 +1,56 @@
 import type { WriteRepeater } from "../../../../storage/disk/disk.ts";
 import { isDiskFull } from "../../../../storage/store/errors.ts";
-import type { Env } from "../../../platform/env.ts";
 import type { Logger } from "../../../platform/logging/log.ts";
 
-/** Another program may fill the disk only for a moment. A member that stopped could not start again before there is room. */
-const PATIENCE_MS = 30_000;
-const PAUSE_MS = 200;
+/** The member whose writes wait. */
+export interface RunningMember {
+  /** The time until the next attempt. Resolves at once when the member stops. */
+  readonly pause: () => Promise<void>;
+  readonly isStopping: () => boolean;
+  /** Deletes files that the member does not need. */
+  readonly makeRoom: () => void;
+}
 
 /**
- * Makes a flush wait for room on a full disk. The member goes on meanwhile, as with a slow disk, because the file of its log is allocated in
- * advance. Only writes are repeated. After a failed sync, the content of a file is unknown.
+ * Makes the writes of the log and the store wait for room, for as long as the member runs. The member treats that like a disk that
+ * hangs. If it stopped instead, it could not start again before there is room, and could not tell the others that it is full.
+ *
+ * A failed sync is never repeated, because the content of the file is then unknown.
  */
-export function waitingForRoom(env: Pick<Env, "now" | "setTimer">, log: Logger): WriteRepeater {
-  return async (write) => {
-    let failsAt: number | undefined;
-    for (;;) {
-      try {
-        return await write();
-      } catch (error) {
-        if (!isDiskFull(error) || env.now() >= (failsAt ?? Number.POSITIVE_INFINITY)) throw error;
-        if (failsAt === undefined) {
-          log.warn({ error: String(error) }, "the disk is full; the member stops unless there is room within 30 s");
-          failsAt = env.now() + PATIENCE_MS;
+export class FullDisk {
+  readonly #log: Logger;
+  #member: RunningMember | undefined;
+  #waitingWrites = 0;
+
+  constructor(log: Logger) {
+    this.#log = log;
+  }
+
+  /** Before this call, and once the member stops, a write fails on a full disk. So no start or stop hangs. */
+  waitWhileRunning(member: RunningMember): void {
+    this.#member = member;
+  }
+
+  readonly repeatWrite: WriteRepeater = async (write) => {
+    let isWaiting = false;
+    try {
+      for (;;) {
+        try {
+          return await write();
+        } catch (error) {
+          const member = this.#member;
+          if (!isDiskFull(error) || member === undefined || member.isStopping()) throw error;
+          if (!isWaiting && this.#waitingWrites++ === 0) {
+            const advice = "free space on the disk, or enlarge it";
+            this.#log.warn({ error: String(error), advice }, "the disk is full; the member waits for room");
+          }
+          isWaiting = true;
+          member.makeRoom();
+          await member.pause();
         }
       }
-      await new Promise<void>((resolve) => env.setTimer(resolve, PAUSE_MS));
+    } finally {
+      if (isWaiting) this.#waitingWrites--;
     }
   };
 }

@@ -11,6 +11,7 @@ import type { Config } from "../../config/config.ts";
 import type { StateMachine } from "../../state/machine.ts";
 import { lowerVersionRefusal, newerClusterRefusal } from "../etcd/etcd-version.ts";
 import { ensurePlaceholder } from "../etcd/placeholder.ts";
+import type { FullDisk } from "../files/full-disk.ts";
 import { isUndecided, mayBeUnfinishedRestore, settleState } from "../files/install.ts";
 import { hasMark, MARKS, openNospaceNote, supersededMark } from "../files/markers.ts";
 import { reportEvery } from "../files/report-every.ts";
@@ -38,6 +39,7 @@ const PROGRESS_LOG_BYTES = 256 << 20;
 
 export interface BootDeps extends TimelineDeps {
   readonly openBackend: (path: string) => Promise<Backend>;
+  readonly fullDisk?: FullDisk | undefined;
   readonly onWalSync?: WalOptions["onSync"];
   readonly onWalWrite?: WalOptions["onWrite"];
   /** The heap limit of this process. Not limited by default. */
@@ -189,6 +191,7 @@ function walOptionsOf(config: Config, deps: BootDeps): WalOptions {
   return {
     segmentBytes: config.walSegmentBytes,
     loadedBytes: config.limits.raftCommittedBytes,
+    repeatWrite: deps.fullDisk?.repeatWrite,
     onProgress: reportEvery(PROGRESS_LOG_BYTES, (read, total) =>
       deps.log.info({ "read-bytes": read, "of-bytes": total }, "reading the log"),
     ),

@@ -32,7 +32,7 @@ const REMOVAL_WAIT_MS = 2_000;
 /** Near the quota, even a few deleted rows are reclaimed, but only this often. */
 const FEW_ROWS_EVERY_MS = 30_000;
 const REST_MS = 60_000;
-const SNAPSHOT_POLL_MS = 1_000;
+const REST_POLL_MS = 1_000;
 
 /**
  * Reclaims the disk space of deleted rows, by rewriting their segments. This does not block reads or writes.
@@ -126,15 +126,15 @@ export class Defragmenter {
     while (this.#reclaiming !== undefined) await this.#reclaiming;
   }
 
-  /** Tries again later. A rewrite needs much less room once no snapshot keeps its originals. */
+  /** Tries again later. A rewrite needs less room once no snapshot keeps its originals, or once more rows are deleted. */
   async #rest(): Promise<void> {
-    const { hasSnapshots } = this.#deps;
+    const { scope, hasSnapshots, droppedBytes } = this.#deps;
     this.#isResting = true;
-    const pauseMs = hasSnapshots() ? SNAPSHOT_POLL_MS : REST_MS;
-    for (let restedMs = 0; restedMs < REST_MS; restedMs += pauseMs) {
-      await this.#deps.scope.sleep(pauseMs);
-      if (this.#deps.scope.hasEnded) return;
-      if (!hasSnapshots()) break;
+    const [hadSnapshots, droppedBefore] = [hasSnapshots(), droppedBytes()];
+    for (let restedMs = 0; restedMs < REST_MS; restedMs += REST_POLL_MS) {
+      await scope.sleep(REST_POLL_MS);
+      if (scope.hasEnded) return;
+      if ((hadSnapshots && !hasSnapshots()) || droppedBytes() > droppedBefore) break;
     }
     this.#isResting = false;
     this.consider();

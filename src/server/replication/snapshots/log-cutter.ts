@@ -20,6 +20,8 @@ export class LogCutter {
   readonly #deps: LogCutterDeps;
   #cutting: Promise<void> | undefined;
   #flushed = 0;
+  /** The index of the flush before the last one. */
+  #through = 0;
   #stopped = false;
 
   constructor(deps: LogCutterDeps) {
@@ -36,9 +38,19 @@ export class LogCutter {
    * its rows are damaged later, the store mistakes them for a write that a crash interrupted, and opens without them.
    */
   flushed(index: number): void {
-    const through = this.#flushed;
+    this.#through = this.#flushed;
     this.#flushed = index;
-    const { wal, keepSegments, windowStart, floor, onFatal } = this.#deps;
+    this.#cut(this.#deps.keepSegments);
+  }
+
+  /** Called while the disk is full. Deletes the segments that are only kept for followers that were down. That takes no room. */
+  makeRoom(): void {
+    this.#cut(Math.min(this.#deps.keepSegments, 1));
+  }
+
+  #cut(keepSegments: number): void {
+    const through = this.#through;
+    const { wal, windowStart, floor, onFatal } = this.#deps;
     // Asked at every flush. Otherwise the log stays for a follower that catches up and goes down between two cuts.
     const held = floor();
     if (this.#stopped || this.#cutting !== undefined || keepSegments === 0 || wal.segmentCount <= keepSegments) return;

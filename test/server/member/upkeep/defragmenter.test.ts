@@ -128,6 +128,17 @@ test("a rewrite that had no room during a backup follows when the backup has end
   expect(steps).toHaveLength(2);
 });
 
+test("a rewrite that had no room follows when a compaction has deleted more rows", async () => {
+  const defragmenter = open(undefined);
+  fail = Object.assign(new Error("no room"), { code: "ENOSPC" });
+  await consider(defragmenter, 50);
+  await env.advance(10_000);
+  expect(steps).toHaveLength(1);
+  await consider(defragmenter, 90);
+  await env.advance(1_000);
+  expect(steps).toHaveLength(2);
+});
+
 test("runs once at a time, and checks afterwards for rows that were deleted meanwhile", async () => {
   const care = open(undefined);
   await consider(care, 50);
