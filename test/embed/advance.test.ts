@@ -111,6 +111,19 @@ describe.each([1, 3] as const)("the clock of a cluster of %i", (size) => {
   });
 });
 
+test("a restart does not renew a key that expires after an hour", async () => {
+  await using cluster = await testCluster();
+  await using db = cluster.connect();
+  await db.put("code", "1", { ttlSeconds: 3_600 });
+  await cluster.advance("50m");
+  await cluster.members[0]?.kill();
+  await cluster.members[0]?.revive();
+  await cluster.advance("9m");
+  expect(await db.get("code")).toBeDefined();
+  await cluster.advance("2m");
+  expect(await db.get("code")).toBeUndefined();
+});
+
 test("with keepAlive, a client that reaches only an isolated member loses its lease", async () => {
   await using cluster = await testCluster({ size: 3 });
   const [, second = "", third = ""] = cluster.endpoints;

@@ -1,5 +1,4 @@
 import { errors } from "../../../api/errors.ts";
-import type { Env } from "../../../platform/env.ts";
 import { Job } from "../../../platform/scheduling/job.ts";
 import type { Replicator } from "../../replication/replicator.ts";
 import type { Scope } from "../../replication/scope.ts";
@@ -13,18 +12,16 @@ import { leaseGuard } from "./lease-guard.ts";
 export class LeaseCheckpoints {
   readonly #replicator: Replicator;
   readonly #clock: LeaseClock;
-  readonly #env: Env;
   #term: Scope | undefined;
 
-  constructor(replicator: Replicator, clock: LeaseClock, env: Env) {
+  constructor(replicator: Replicator, clock: LeaseClock) {
     this.#replicator = replicator;
     this.#clock = clock;
-    this.#env = env;
   }
 
   lead(term: Scope): void {
     this.#term = term;
-    term.child(this.#env).every(this.#replicator.config.limits.leaseCheckpointScanMs, () => this.store());
+    term.every(this.#replicator.config.limits.leaseCheckpointScanMs, () => this.store());
   }
 
   /** Stores the checkpoints that are due. Never rejects. */
@@ -37,13 +34,13 @@ export class LeaseCheckpoints {
   }
 
   async #storeIn(term: Scope): Promise<void> {
-    const { config, machine } = this.#replicator;
+    const { config, env, machine } = this.#replicator;
     // Before 3.6, members do not store checkpoints on disk. After a restart, a member would forget a checkpoint that others still
     // have, and would not remove it for a renewal.
     if (!machine.cluster.isAtLeast(3, 6)) return;
     const { leaseCheckpointSeconds, leaseCheckpointsPerEntry } = config.limits;
     const ids: bigint[] = [];
-    const job = new Job(this.#env.scheduler.lanes.leases);
+    const job = new Job(env.scheduler.lanes.leases);
     for (const id of this.#clock.withoutCheckpoint(leaseCheckpointSeconds, job)) {
       if (id === undefined) await job.nextSlice();
       else ids.push(id);

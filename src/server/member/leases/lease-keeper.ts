@@ -60,8 +60,7 @@ export class LeaseKeeper implements Part {
       observer: replicator.observer,
       limits: config.limits,
     });
-    this.#checkpoints =
-      config.leaseCheckpoints === "off" ? undefined : new LeaseCheckpoints(replicator, this.clock, clock);
+    this.#checkpoints = config.leaseCheckpoints === "off" ? undefined : new LeaseCheckpoints(replicator, this.clock);
     const changes = new UnappliedChanges(raft, () => machine.appliedIndex);
     this.requests = new LeaseRequests({
       env,
@@ -118,10 +117,14 @@ export class LeaseKeeper implements Part {
     this.#stalls.awake();
   }
 
-  /** Revokes the leases whose time is over, without the delay for recent stalls. Tests call it after they have moved the clock. */
-  expire(): Promise<void> {
+  /**
+   * Revokes the leases whose time is over, without the delay for recent stalls, and stores the checkpoints of the others. Tests call
+   * it after they have moved the clock.
+   */
+  async expire(): Promise<void> {
     this.#stalls.forget();
-    return this.clock.expire();
+    await this.clock.expire();
+    await this.#checkpoints?.store();
   }
 
   lead(term: Scope): void {
