@@ -323,12 +323,13 @@ export class HistoryLimit {
     const { log, mvcc, hasOwnAlarm, caughtUp, propose } = this.#deps;
     const { quotas } = survey;
     const due = this.#plan(survey, wantedBytes);
-    if ((due.revision ?? 0) <= survey.compactRevision) return;
+    if (due.revision === undefined || due.revision <= survey.compactRevision) return;
     if (due.isLeap && wantedBytes === undefined && !hasOwnAlarm()) await this.#patience.sleepOrThrow(LEAP_WAIT_MS);
     // The entries that this member has not applied may contain a compaction.
     await caughtUp();
+    if (mvcc.compactRevision !== survey.compactRevision || !this.#compacts) return;
     // A compaction cannot be undone, and a disk may have got room meanwhile.
-    const { name, revision = 0 } = this.#plan(survey, wantedBytes);
+    const { name, revision } = this.#plan(survey, wantedBytes);
     if (mvcc.compactRevision !== survey.compactRevision || revision <= survey.compactRevision || !this.#compacts)
       return;
     const fields = {
