@@ -330,8 +330,7 @@ export class HistoryLimit {
     if (mvcc.compactRevision !== survey.compactRevision || !this.#compacts) return;
     // A compaction cannot be undone, and a disk may have got room meanwhile.
     const { name, revision } = this.#plan(survey, wantedBytes);
-    if (mvcc.compactRevision !== survey.compactRevision || revision <= survey.compactRevision || !this.#compacts)
-      return;
+    if (revision === undefined || revision <= survey.compactRevision) return;
     const fields = {
       revision,
       "kept-revisions": mvcc.currentRevision - revision,
