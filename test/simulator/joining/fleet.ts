@@ -168,7 +168,9 @@ export class Fleet {
       pod.process = new Process(scene, pod, this.configOf(pod), {
         ...this.#events,
         onFatal: (error) => {
-          if (pod.diskState.full && textOf(error).includes("ENOSPC")) scene.counts.add("exit on a full volume");
+          // A member that serves waits for room. Only a start or a stop may fail.
+          const mayFail = pod.diskState.full && (pod.process?.server === undefined || pod.process.isStopping);
+          if (mayFail && textOf(error).includes("ENOSPC")) scene.counts.add("start or stop on a full volume");
           else scene.fail("member", `${pod.name} ended itself: ${textOf(error)}`);
         },
         onEnded: () => {

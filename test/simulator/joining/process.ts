@@ -3,6 +3,7 @@ import { hexId } from "../../../src/api/ids.ts";
 import { CurrentState } from "../../../src/platform/member-state.ts";
 import { Observer } from "../../../src/platform/metrics/observer.ts";
 import type { Config } from "../../../src/server/config/config.ts";
+import { FullDisk } from "../../../src/server/datadir/files/full-disk.ts";
 import type { Host } from "../../../src/server/member/lifecycle/host.ts";
 import { MemberRunner } from "../../../src/server/member/lifecycle/runner.ts";
 import type { Server } from "../../../src/server/member/server.ts";
@@ -152,11 +153,15 @@ export class Process implements Owner {
       world.trace.say(world.now, this.name, "logs", this.lastLogged);
       this.#events.onLogged?.(this, message, fields);
     };
+    const log = { debug: ignore, info: say, warn: say, error: say };
+    const fullDisk = volume && new FullDisk(log);
+    const storeOptions = { ...hardware.store, ...measured, ...(fullDisk && { repeatWrite: fullDisk.repeatWrite }) };
     return {
       env,
       disk: Object.assign(disk, measured),
       ...measured,
-      log: { debug: ignore, info: say, warn: say, error: say },
+      ...(fullDisk && { fullDisk }),
+      log,
       passwords: fakePasswords,
       state: this.#state,
       observer: new Observer(),
@@ -168,7 +173,7 @@ export class Process implements Owner {
       replayBudget: drawReplayBudget(random),
       joinToken: JOIN_TOKEN,
       openBackend: (directory, onFailure = ignore, isForRepair = false) =>
-        openMemoryStore({ ...hardware.store, ...measured, disk, directory, now: env.now, onFailure, isForRepair }),
+        openMemoryStore({ ...storeOptions, disk, directory, now: env.now, onFailure, isForRepair }),
       askPeer: (...request) => network.ask(number, this, ...request),
       answerPeers: (handle) => network.listen(number, this, handle),
       answerDoctor: (describe) => {

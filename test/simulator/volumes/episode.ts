@@ -36,7 +36,9 @@ export async function playEpisode(stage: Stage, volumes: readonly Volume[], epis
   const isMajority = (pods: readonly Pod[]): boolean => pods.length >= majority(voters.length);
   const roomy = voters.filter((pod) => pod !== silent && leftOf(pod) >= ROOMY_BYTES);
   const full = voters.filter((pod) => pod !== silent && leftOf(pod) <= FULL_BYTES);
-  const mustNotDecide = isMajority(voters.filter((pod) => pod === silent || roomy.includes(pod)));
+  // A partitioned voter still knows its own disk, which decides if no majority exists without it.
+  const isUnheard = fault?.kind === "down" || isMajority(voters.filter((pod) => pod !== silent));
+  const mustNotDecide = isMajority(voters.filter((pod) => (pod === silent && isUnheard) || roomy.includes(pod)));
   // An alarm needs a quorum that can still write to its logs.
   const mustAlarm =
     !isMajority(voters.filter((pod) => !full.includes(pod))) &&
