@@ -106,17 +106,27 @@ describe("a stuck member", () => {
     expect(await put({ ...GO, ...REQUIRED })).toEqual(["refused", 1_000]);
   });
 
-  test.each([[GO], [LIBRARY], [PROXY]])("W-15: tells such a call that it has none (%o)", async (client) => {
+  test("W-15: sends a watch that has just come back away again, so that it reaches another member", async () => {
     fake.leaderIs(0n);
-    const metadata = { ...client, ...REQUIRED };
-    const openRenewals = () => new FakeCall(handlers, rpcs.LeaseLeaseKeepAlive.path, context(metadata));
-    const streams = [openWatch(handlers, metadata), openRenewals()];
-    expect(await put(metadata)).toEqual([`${errors.noLeader}`, 3_000]);
-    expect(await put(metadata)).toEqual([`${errors.noLeader}`, 0]);
-    for (const { ended } of [...streams, openRenewals()]) expect(ended).toBe(errors.noLeader);
+    await member.env.advance(2_500);
+    const watch = openWatch(handlers, { ...GO, ...REQUIRED });
+    await member.env.advance(1_000);
+    expect(watch.ended).toBe(refusal);
   });
 
-  test("holds a call that has waited for a leader, if the leader does not help", async () => {
+  test.each([[GO], [LIBRARY], [PROXY]])("W-15: tells such calls after 3 s that it has none (%o)", async (client) => {
+    fake.leaderIs(0n);
+    await member.env.advance(2_500);
+    const metadata = { ...client, ...REQUIRED };
+    expect(await put(metadata)).toEqual([`${errors.noLeader}`, 500]);
+    expect(await put(metadata)).toEqual([`${errors.noLeader}`, 0]);
+    expect(new FakeCall(handlers, rpcs.LeaseLeaseKeepAlive.path, context(metadata)).ended).toBe(errors.noLeader);
+    const watch = openWatch(handlers, metadata);
+    await member.env.advance(3_000);
+    expect(watch.ended).toBe(errors.noLeader);
+  });
+
+  test("goes on holding a call if a new leader does not help", async () => {
     fake.leaderIs(0n);
     member.env.setTimer(() => fake.leaderIs(MEMBER_ID), 500);
     expect((await put({ ...GO, ...REQUIRED }))[0]).toBe("refused");

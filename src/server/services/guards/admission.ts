@@ -95,9 +95,10 @@ class Admission {
     const failsAtOnce = request !== undefined || method.moves === "renewal";
     if (lacksLeader && failsAtOnce && this.#leader.isOverdue) return errors.noLeader;
     if (server.isCorrupt() && method.dependsOnStore(request, server, context)) return errors.corrupt;
-    // The client would repeat a refusal, and its program would never learn that there is no leader (W-15).
-    if (lacksLeader) return "await leader";
-    return this.#isSentAway(method, request, context) ? "hold" : "serve";
+    // The client repeats a refusal. So refusals must end, or its program would never learn that there is no leader (W-15).
+    if (lacksLeader && this.#leader.isOverdue) return "await leader";
+    if (this.#isSentAway(method, request, context)) return "hold";
+    return lacksLeader ? "await leader" : "serve";
   }
 
   /** Applies to all clients, if the member has withdrawn or is a replica that starts during a partition. */
@@ -212,7 +213,7 @@ class Admission {
     if (isHeld) {
       const endIfStillHeld = (): void => {
         const { absence } = server.service;
-        if (absence && this.#decide(method, undefined, context) === "hold") stream.interrupt(absence.error);
+        if (absence && this.#isSentAway(method, undefined, context)) stream.interrupt(absence.error);
       };
       timer = this.#options.env.setTimer(endIfStillHeld, this.#holdMs(method, context));
     }
