@@ -51,7 +51,7 @@ export function weightOf(url: string, _term: string, section?: Record<string, un
     if (messages.some((message) => query.includes(message))) return 1000;
   }
   const [, page] = /\/docs\/([\w-]+)\.html/.exec(url) ?? [];
-  if (page === undefined || /^(architecture|design|correctness|facts)$/.test(page)) return 0.3;
+  if (page === undefined || /^(architecture|design|faults|correctness|facts)$/.test(page)) return 0.3;
   if (url.includes("#message-") || /^(api|commands|flags|metrics|rare-cases)$/.test(page)) return 0.6;
   // The sections of this page are long, so they have some words of most queries.
   if (page === "library") return 0.7;
