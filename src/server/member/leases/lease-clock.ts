@@ -379,11 +379,14 @@ export class LeaseClock {
     return checkpoints;
   }
 
-  /** What a new leader would add to the remaining time of the lease. 0 if it has expired. */
+  /** What a new leader would add to the remaining time of the lease. 0 if it has expired, and infinite if its checkpoint must be replaced. */
   #lostSeconds(id: bigint): number {
     const lease = this.#deps.leases.get(id);
-    const leftMs = (this.#deadlines?.get(id)?.expiresAt ?? 0) - this.#deps.env.now();
+    const deadline = this.#deadlines?.get(id);
+    const leftMs = (deadline?.expiresAt ?? 0) - this.#deps.env.now();
     if (lease === undefined || leftMs <= 0) return 0;
+    // Another leader has marked it. Terms start anew after a restore, so the mark could become valid again, and shorten the lease.
+    if (lease.remainingSeconds < 0 && deadline?.checkpoint === 0) return Number.POSITIVE_INFINITY;
     return (secondsAfter(this.#term, lease.remainingSeconds) ?? this.#keptSeconds(lease)) - leftMs / 1000;
   }
 

@@ -385,6 +385,18 @@ describe("L-10: checkpoints for the next leader", () => {
     expect(clock.remainingSeconds(9n)).toBe(seconds);
   });
 
+  test.each([
+    ["is valid, although the added time makes the lease seem younger than five minutes", TERM - 1, 603],
+    ["has this leader's term, because terms start anew after a restore", TERM, 903],
+    ["has a later term, for the same reason", TERM + 1, 903],
+  ])("a new leader at once replaces a marked checkpoint that %s", (_, term, remainingTTL) => {
+    leases.grant(9n, 900, markedCheckpoint(600, term));
+    clock.promote(TERM, TERM - 1);
+    expect(checkpoints()).toEqual([{ ID: 9n, remainingTTL }]);
+    leases.grant(9n, 900, markedCheckpoint(remainingTTL, TERM));
+    expect(checkpoints()).toEqual([]);
+  });
+
   test("a marked checkpoint is exact for the longest lease in a late term", () => {
     leases.grant(9n, 9_000_000_000, markedCheckpoint(8_999_999_700, 123_999_999));
     clock.promote(124_000_000, 123_999_999);
