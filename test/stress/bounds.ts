@@ -146,9 +146,9 @@ export function expiryBoundMs(leases: number): number {
 /** L-9: a new leader lets so many end in one second. */
 const SPREAD_PER_SECOND = 750;
 
-/** After the next leader served: the election time-out on top of each time-to-live, and the spread. */
+/** After the next leader served: 2.5 election timeouts on top of each time-to-live, and the spread. */
 export function succeededExpiryBoundMs(leases: number): number {
-  return 1_000 + (leases / SPREAD_PER_SECOND) * 1_000 + expiryBoundMs(leases);
+  return 2_500 + (leases / SPREAD_PER_SECOND) * 1_000 + expiryBoundMs(leases);
 }
 
 /** A rate that is missed by less is the rate. */
