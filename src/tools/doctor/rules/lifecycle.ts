@@ -26,7 +26,7 @@ function delayOf(evidence: Evidence, member: Patient): string | undefined {
   if (isStuckBehind(evidence, member)) {
     const hasFailed = metrics?.series("etcd_network_snapshot_receive_failures").some(({ value }) => value > 0);
     return hasFailed
-      ? "It is behind, and has failed to receive a snapshot. Its disk needs room for a second copy of the store."
+      ? "It is behind, and has failed to receive a snapshot. That needs a working link, and room for a second copy of the store."
       : "It is behind, and applies no entries at the moment.";
   }
   const ageMs = survey.at - (vitals.measured?.startedAt ?? survey.at);
