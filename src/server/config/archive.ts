@@ -1,4 +1,5 @@
 /** Reads the flags of the continuous backup. */
+import { resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { FlagReader } from "./flag-reader.ts";
 import { ConfigError, FlagValueError } from "./flag-values.ts";
@@ -71,6 +72,12 @@ export function archiveConfig(flags: FlagReader): ArchiveConfig | undefined {
 
 /** Whether the user means an archive, and not a file. */
 export const isArchiveUrl = (text: string): boolean => /^[a-z][a-z0-9]+:\/\//i.test(text);
+
+export function isSameArchive(one: ArchivePlace, other: ArchivePlace): boolean {
+  const nameOf = (place: ArchivePlace) =>
+    place.kind === "file" ? resolve(place.path) : `s3://${place.bucket}/${place.prefix}`;
+  return nameOf(one) === nameOf(other);
+}
 
 /** Throws ConfigError. */
 export function parseArchiveUrl(url: string): ArchivePlace {

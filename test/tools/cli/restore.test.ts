@@ -15,6 +15,7 @@ import { CONF_STATE, CONSISTENT_INDEX, encodeUint64, memberKey, revisionKey, TER
 import { openLevelBackend } from "../../../storage/store/level-backend.ts";
 import { memberJson } from "../../../storage/stored-json.ts";
 import { temporaryDirectory } from "../../embed/fixtures.ts";
+import { extractRecording } from "../../support/released-data.ts";
 import { flipped, openMember, snapshotOf } from "./saved-state.ts";
 import { failed, misused, typed as typedWith } from "./terminal.ts";
 
@@ -202,6 +203,21 @@ describe("quorate restore", () => {
       expect(out).toContain("(a) of 1");
       await release(await openMember({ ...A, "data-dir": dir, "wal-dir": walDir }));
     }
+  });
+
+  test("asks for the later writes of the member's archive, unless that archive is the source", async () => {
+    const { dir } = setVariables();
+    const own = `file://${extractRecording("87fa686a", "cluster", root)}/archive`;
+    await cp(join(root, "archive"), join(root, "copy"), { recursive: true });
+    vi.stubEnv(variableOf("archive"), own);
+    const restoreUrl = (url: string) => typed(["restore", url, "--to-revision=70", "--yes"]);
+    expect(await restoreUrl(`file://${root}/copy`)).toMatchObject({
+      code: 1,
+      err: expect.stringMatching(/Loss: .*archive.* later writes.*--skip-archived-writes\n/s),
+    });
+    expect(await nodeDisk.list(dir)).toEqual([]);
+    const { code, err } = await restoreUrl(`${own}/`);
+    expect(code, err).toBe(0);
   });
 
   test("another directory, a drill and etcd's names take no variable of a member", async () => {

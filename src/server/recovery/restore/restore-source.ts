@@ -22,7 +22,7 @@ import {
 import { refuseSplitBrain, siblingNote, surveySurroundings } from "./surroundings.ts";
 
 export interface SourceRequest {
-  /** `own data`: the source is the member's data directory itself. */
+  /** `own data`: the source is the member's data directory itself. `archive`: it is the archive of the member's settings. */
   readonly source: "own data" | "archive" | "other";
   /** Otherwise the member's directories must be empty. */
   readonly replacesData: boolean;

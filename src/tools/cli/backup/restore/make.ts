@@ -6,7 +6,7 @@ import { createProgress } from "../../../../platform/logging/progress.ts";
 import type { AskOnce } from "../../../../platform/loss.ts";
 import { createNodeEnv } from "../../../../platform/node-env.ts";
 import { ThreadedArchive } from "../../../../server/archive/thread/threaded-archive.ts";
-import { isArchiveUrl } from "../../../../server/config/archive.ts";
+import { isArchiveUrl, isSameArchive, parseArchiveUrl } from "../../../../server/config/archive.ts";
 import { type Config, checkInitialCluster, parseConfig } from "../../../../server/config/config.ts";
 import { ConfigError } from "../../../../server/config/flag-values.ts";
 import { readEnvironment } from "../../../../server/config/sources.ts";
@@ -78,6 +78,9 @@ export function makerCommand(noSource: string, make: Make, keepsRevision = false
 
 const isOwnSource = ({ source, config }: CommandLine): boolean => resolve(source) === resolve(config.dataDir);
 
+const isOwnArchive = ({ source, settings: { archive } }: CommandLine): boolean =>
+  archive !== undefined && isArchiveUrl(source) && isSameArchive(archive.place, parseArchiveUrl(source));
+
 /** Scripts rely on the refusal of a directory that is in use, so only a flag or a person can choose to replace its data. */
 async function isRestoreInPlace(line: CommandLine, { program, deps }: Invocation<SubcommandDeps>): Promise<boolean> {
   const { flags, config, isDrill } = line;
@@ -131,7 +134,7 @@ async function makeWithSurvey(
   if (!flags.isGiven("bump-revision") && !listsMembers) flags.set("bump-revision", "auto");
   const bumpRevision = flags.text("bump-revision") === "auto" ? "auto" : line.bumpRevision;
   const request: SourceRequest = {
-    source: isOwnSource(line) ? "own data" : isArchiveUrl(line.source) ? "archive" : "other",
+    source: isOwnSource(line) ? "own data" : isOwnArchive(line) ? "archive" : "other",
     replacesData,
     namesMembers,
     listsMembers,
