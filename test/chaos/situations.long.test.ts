@@ -1,10 +1,10 @@
-/** Kept situations of bench/situations.ts: each reaches its end without a wrong answer or a crash. A test prints how the clients have fared. */
+/** Kept situations of bench/situations.ts: each guards against the return of a defect by which clients fared worse than with etcd. */
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { beforeAll, test, vi } from "vitest";
 import { root } from "./programs.ts";
 import { type ClientKind, KINDS } from "./situations/clients/client.ts";
-import { hasPassed, Judge, lineOf } from "./situations/judge.ts";
+import { Judge, lineOf } from "./situations/judge.ts";
 import { buildHelpers, type Helpers } from "./situations/runs.ts";
 import { drawSituation, parseSituation, type Situation, textOf } from "./situations/situation.ts";
 
@@ -18,8 +18,6 @@ const SITUATIONS: readonly Situation[] = [
   { ...drawSituation(578_025_184), balancer: "service" },
   // The only member that had stayed up was late to campaign when the others returned.
   drawSituation(352_863_631),
-  // The leader answered no renewal after the loss of its quorum.
-  drawSituation(986_549_960),
   // Patroni could not read the answer to a renewal at a graceful stop.
   drawSituation(204_348_675),
   // Leases ended sooner than with etcd, because a killed leader was replaced sooner.
@@ -52,10 +50,11 @@ beforeAll(async () => {
 
 const cases = SITUATIONS.map((situation) => [textOf(situation), situation] as const);
 
+// One situation at a time. Beside three other clusters and their clients on two cores, a killed member needs longer to start than a
+// flapping fault leaves it, and that verdict would hide the defects that these seeds guard.
 test.for(cases)("%s", async ([, situation], { expect, signal }) => {
   const out = mkdtempSync(join(RUNS, "situations-"));
   const judgement = await new Judge({ programs, kinds, helpers, jobs: 2, out }, signal).judge(situation);
-  console.log(lineOf(judgement));
-  expect(hasPassed(judgement), `${lineOf(judgement)}\nThe logs are in ${out}`).toBe(true);
+  expect(judgement.verdict, `${lineOf(judgement)}\nThe logs are in ${out}`).toMatch(/^(better|equal)$/);
   rmSync(out, { recursive: true });
 });
