@@ -11,7 +11,7 @@ export interface Trouble<Kind extends string = string> {
 export const ERROR_KINDS = ["out-of-memory", "resigned"] as const;
 export type ErrorKind = (typeof ERROR_KINDS)[number];
 
-export type NotServingCause = "no leader" | "disk" | "link" | "behind" | "backlog" | "no commit";
+export type NotServingCause = "no leader" | "disk" | "full disk" | "link" | "behind" | "backlog" | "no commit";
 
 /** Why a member cannot do the work of its clients. A later release may have more causes. */
 export interface NotServingReason {

@@ -230,6 +230,11 @@ export class Replicator {
     return this.role.role === "leader";
   }
 
+  /** Whether a write waits for room. */
+  get isDiskFull(): boolean {
+    return this.#deps.fullDisk?.hasWaitingWrites === true;
+  }
+
   /** Whether the member list names this member as one that serves clients without voting (--replica). */
   get hasReplicaRole(): boolean {
     return this.machine.cluster.member(this.memberId)?.role === "replica";

@@ -84,7 +84,9 @@ function applyRules(evidence: Evidence): Problem[] {
     ...[corrupt, space, replicaAlarms, differentClusters, refusedLogin, nothingChecked],
     ...[scaledDown, badEndpoints, notServing, movedMembers, superseded],
     ...(works ? [membersDown, neverStarted, replicasDown, staleReplicas] : []),
-    ...(works && !slow.some(({ kind }) => kind === "slow-disk") ? [disconnected, dominantClient] : []),
+    ...(works && !slow.some(({ kind }) => kind === "slow-disk" || kind === "full-disk")
+      ? [disconnected, dominantClient]
+      : []),
     ...(works && slow.length === 0 ? [frequentElections, promotable, leaderNotPreferred] : []),
     ...(works
       ? [evenVoters, unfinishedMove, votersOutsideJoin, initialMembersWithReplicaFlag, missingProtection, usersOff]
@@ -140,6 +142,7 @@ const STATES: Readonly<Record<string, string>> = {
   "damaged-data": "damaged data",
   "cannot-restart": "cannot restart",
   "slow-disk": "slow disk",
+  "full-disk": "full disk",
   "half-alive": "half alive",
   "member-error": "reports an error",
   "member-stalled": "makes no progress",

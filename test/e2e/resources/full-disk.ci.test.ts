@@ -2,7 +2,9 @@ import { randomBytes } from "node:crypto";
 import { cp, readdir, rm, writeFile } from "node:fs/promises";
 import { expect, onTestFinished, test } from "vitest";
 import { rpcs } from "../../../proto/generated/services.ts";
-import { createCluster, type MemberProcess } from "../../support/cluster.ts";
+import { reconnecting } from "../../support/agreement.ts";
+import { createCluster, type MemberProcess, quorate } from "../../support/cluster.ts";
+import { run } from "../../support/etcdctl.ts";
 import { metricsOf, sumOf } from "../../support/metrics.ts";
 import { until } from "../../support/until.ts";
 import { onTmpfs, volumeOf } from "../../support/volume.ts";
@@ -73,3 +75,24 @@ test("a member without a free byte deletes its old log, and frees its history af
   );
   expect((await client.get("key"))?.version).toBe(21);
 });
+
+test("the doctor names the full disk of one member of three, which catches up when it has room", async () => {
+  const cluster = await createCluster(3);
+  onTestFinished(() => cluster.destroy());
+  const member = cluster.replace(cluster.member(2), await onTmpfs(cluster.member(2), VOLUME_BYTES));
+  await cluster.start();
+  const client = cluster.client(cluster.member(0));
+  const neighbour = await fillVolume(member);
+  const value = randomBytes(1 << 20);
+  for (let i = 0; i < 40; i++) await reconnecting(() => client.unary(rpcs.KVPut, { key: "key", value }));
+  await client.put("last", "1");
+
+  let said = "";
+  await until("the doctor names the cause", async () => {
+    said = (await run(quorate, ["doctor", `--endpoints=${cluster.endpoints}`])).stdout;
+    return said.includes(`The disk of ${member.name} is full`);
+  });
+  expect(said).not.toMatch(/hangs|SSD/);
+  await rm(neighbour);
+  expect(await reconnecting(() => cluster.client(member).text("last"))).toBe("1");
+}, 200_000);

@@ -26,6 +26,10 @@ export class FullDisk {
     this.#log = log;
   }
 
+  get hasWaitingWrites(): boolean {
+    return this.#waitingWrites > 0;
+  }
+
   /** Before this call, and once the member stops, a write fails on a full disk. So no start or stop hangs. */
   waitWhileRunning(member: RunningMember): void {
     this.#member = member;

@@ -40,6 +40,7 @@ const BETTER_SHARE = 0.25;
 
 const CAUSES = {
   disk: "its disk is too slow",
+  "full disk": "its disk is full",
   link: "large packets do not cross its links to a majority in time",
 } as const;
 
@@ -100,17 +101,18 @@ export class Resignation {
       async (id, voters) => (await this.#stallsOf(id, voters)) <= BETTER_SHARE * diskMs,
     );
     if (!this.#leadsIn(term)) return;
-    const fields = { cause: "disk", delay: durationText(diskMs) };
+    const cause = replicator.isDiskFull ? "full disk" : "disk";
+    const fields = { cause, delay: durationText(diskMs) };
     const [successor] = replicator
       .status()
       .progress.filter(({ id }) => better.includes(id))
       .sort((a, b) => rankOf(b.id) - rankOf(a.id) || b.match - a.match);
     if (successor === undefined) {
-      if (!this.#hasWarned) log.warn(fields, `the leader stays although ${CAUSES.disk}: no majority is better`);
+      if (!this.#hasWarned) log.warn(fields, `the leader stays although ${CAUSES[cause]}: no majority is better`);
       this.#hasWarned = true;
       return;
     }
-    this.#report("disk", { ...fields, to: hexId(successor.id) });
+    this.#report(cause, { ...fields, to: hexId(successor.id) });
     await leadership.transferTo(successor.id);
     if (this.#leadsIn(term)) replicator.enqueue({ kind: "stepDown" });
   }

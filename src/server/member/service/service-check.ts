@@ -25,6 +25,7 @@ export const STUCK_AFTER = 2.5;
 const TEXTS: Record<NotServingCause, string> = {
   "no leader": "no leader",
   disk: "the disk of this member is too slow",
+  "full disk": "the disk of this member is full",
   behind: "this member hears its leader, but does not get its entries or answers in time",
   backlog: "this member applies entries more slowly than they arrive",
   link: "the link between this member and its leader drops large packets",
@@ -182,7 +183,7 @@ export class ServiceCheck implements Part {
     const { config, role, stalls } = this.#replicator;
     const waitedMs = Math.max(stalls.diskMs, this.#probe.waitedMs, this.replication?.waitedMs ?? 0);
     if (waitedMs < limitMs) return this.#probe.backlogMs >= limitMs ? "backlog" : undefined;
-    if (stalls.diskMs >= config.electionMs) return "disk";
+    if (stalls.diskMs >= config.electionMs) return this.#replicator.isDiskFull ? "full disk" : "disk";
     if (this.replication !== undefined && this.replication.waitedMs >= config.electionMs) return "no commit";
     // A new leader needs some time to answer.
     return role.leader === NONE || this.#probe.leaderKnownMs < config.electionMs ? "no leader" : "behind";
@@ -202,7 +203,7 @@ export class ServiceCheck implements Part {
 
   #peersBehind(cause: NotServingCause): readonly bigint[] {
     const { role, memberId } = this.#replicator;
-    if (cause === "disk" || cause === "backlog") return [];
+    if (cause === "disk" || cause === "full disk" || cause === "backlog") return [];
     if (cause === "no commit") return this.replication?.lateVoters ?? [];
     if (cause === "no leader") return this.#others?.silent ?? [];
     return [role.leader].filter((id) => id !== NONE && id !== memberId);

@@ -23,7 +23,8 @@ const ELECTIONS = { count: 4, withinMs: 15 * MINUTE_MS };
 /** Returns at most one problem for each member: the one that explains the others. */
 export const slowMembers: Rule = (evidence) =>
   evidence.answering.flatMap(
-    (member) => slowDisk(evidence, member) ?? halfAlive(member) ?? behind(evidence, member) ?? [],
+    (member) =>
+      fullDisk(evidence, member) ?? slowDisk(evidence, member) ?? halfAlive(member) ?? behind(evidence, member) ?? [],
   );
 
 function meanSyncMs(now: Measured, then: Measured | undefined, leastSyncs: number): number {
@@ -43,6 +44,23 @@ function isHanging({ leader, voters }: Evidence, member: Answering): boolean {
   const hasWork = leader.before.committed > vitals.applied || leader.vitals.committed > leader.before.committed;
   // etcd answers no heartbeat while it waits for its disk.
   return hasWork && (now.quorate === undefined ? isHeard === false : isUnfit);
+}
+
+function fullDisk({ voters }: Evidence, { name, vitals, role }: Answering): Finding | undefined {
+  if (vitals.hindrance?.cause !== "full disk") return undefined;
+  return {
+    kind: "full-disk",
+    severity: voters.length <= 2 && role === "voter" ? "critical" : "warning",
+    title: `The disk of ${name} is full`,
+    meaning: "The member waits for room, and continues by itself when there is some.",
+    ifIgnored:
+      role === "replica"
+        ? WITHOUT_REPLICA
+        : "Requests through this member time out. If another member fails, all writes wait for this disk.",
+    nextStep: `Free space on the disk of ${name}, or enlarge it. Delete no file of the member.`,
+    manual: "limits.md#a-full-disk",
+    members: [name],
+  };
 }
 
 function slowDisk(evidence: Evidence, member: Answering): Finding | undefined {

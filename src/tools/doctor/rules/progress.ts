@@ -11,7 +11,7 @@ import { withPeerUrl } from "./quorum.ts";
 
 const MANUAL = "troubleshooting.md#heartbeats-arrive-but-writes-time-out";
 /** These problems already say why a member makes no progress. */
-const CAUSES = /^(slow-disk|(member|replica)-(cut-off|down)|alarm-corrupt|replica-alarm)$/;
+const CAUSES = /^((slow|full)-disk|(member|replica)-(cut-off|down)|alarm-corrupt|replica-alarm)$/;
 
 interface Stall {
   readonly member: Patient;
