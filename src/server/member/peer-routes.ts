@@ -175,8 +175,8 @@ function standingAnswer(own: Standing | undefined): PeerHttpAnswer {
 
 function membersAnswer({ cluster, announcements, clusterId }: PeerRouteDeps): PeerHttpAnswer {
   const members = withAnnounced(cluster.members(), announcements);
-  // The member restarts from the snapshot in a moment. Members that join or start ask again, or ask another one.
-  if (members === undefined) return text(503, "the member is installing a snapshot");
+  // The member has applied its log, or restarts from a snapshot, in a moment. Members that join or start ask again, or ask another one.
+  if (members === undefined) return text(503, "the member list is not up to date yet");
   return json(`[${members.map(memberJson).join(",")}]`, { "X-Etcd-Cluster-ID": hexId(clusterId) });
 }
 

@@ -27,13 +27,14 @@ export interface LostDiskCheckDeps {
 /**
  * Adds the client URLs that members announced in entries which this member has not applied yet. After a restart,
  * another member may ask for the list before they are applied. Returns undefined if a member without client URLs may
- * have announced itself in an entry that this member no longer has (`unapplied` in raft/raft.ts).
+ * have announced itself in an entry that this member no longer has (`unapplied` in raft/raft.ts), or if a member that has
+ * announced itself is not in the list yet. The asker would take either for a member that has never run.
  */
 export function withAnnounced(
   members: readonly MemberRecord[],
   announcements: () => readonly Entry[] | undefined,
 ): readonly MemberRecord[] | undefined {
-  if (members.every(hasRun)) return members;
+  if (members.length > 0 && members.every(hasRun)) return members;
   const entries = announcements();
   if (entries === undefined) return undefined;
   const announced = new Map<bigint, readonly string[]>();
@@ -41,6 +42,7 @@ export function withAnnounced(
     const set = announcementIn(entry);
     if (set !== undefined) announced.set(set.memberID, set.memberAttributes?.clientUrls ?? []);
   }
+  if ([...announced.keys()].some((id) => !members.some((member) => member.id === id))) return undefined;
   return members.map((member) => (hasRun(member) ? member : { ...member, clientURLs: announced.get(member.id) ?? [] }));
 }
 

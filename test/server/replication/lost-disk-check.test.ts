@@ -146,6 +146,9 @@ describe("a member with only the first entries of the cluster in its log", () =>
       member(2n, ["http://c2"]),
       member(3n, []),
     ]);
+    // A member that replays its log from the beginning has not added all members yet.
+    for (const partial of [[], applied.slice(0, 1)])
+      expect(withAnnounced(partial, () => [announces(1n), announces(3n)])).toBeUndefined();
   });
 
   test("accepts messages of a member that is no initial member", () => {
