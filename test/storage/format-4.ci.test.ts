@@ -101,7 +101,7 @@ describe("a store of a released version", () => {
   test("is not changed if the disk has too little room, or becomes full", async () => {
     const { path, content } = recorded("c73ed26-c73ed26-1");
     const before = filesIn(path);
-    vi.mocked(statfs).mockResolvedValueOnce({ ...(await statfs(path)), bavail: 100 });
+    vi.mocked(statfs).mockResolvedValueOnce({ ...(await statfs(path)), bavail: 100, bfree: 100 });
     await expect(openLevelBackend(path)).rejects.toThrow(/its conversion needs 9 MiB of free space in .*: free some/);
     expect(filesIn(path)).toEqual(before);
     const create = (): Promise<never> => Promise.reject(Object.assign(new Error("ENOSPC"), { code: "ENOSPC" }));
