@@ -24,7 +24,7 @@ async function startOnVolume(flags: readonly string[] = []) {
 /** Takes all free space, and returns the path of the file. */
 async function fillVolume(member: MemberProcess): Promise<string> {
   const path = `${volumeOf(member)}/neighbour`;
-  await expect(writeFile(path, Buffer.alloc(VOLUME_BYTES))).rejects.toThrow("ENOSPC");
+  await expect(writeFile(path, Buffer.alloc(3 * VOLUME_BYTES))).rejects.toThrow("ENOSPC");
   return path;
 }
 
@@ -79,7 +79,8 @@ test("a member without a free byte deletes its old log, and frees its history af
 test("the doctor names the full disk of one member of three, which catches up when it has room", async () => {
   const cluster = await createCluster(3);
   onTestFinished(() => cluster.destroy());
-  const member = cluster.replace(cluster.member(2), await onTmpfs(cluster.member(2), VOLUME_BYTES));
+  // Without the neighbour, the volume must hold the log, the store and a snapshot.
+  const member = cluster.replace(cluster.member(2), await onTmpfs(cluster.member(2), 3 * VOLUME_BYTES));
   await cluster.start();
   const client = cluster.client(cluster.member(0));
   const neighbour = await fillVolume(member);
