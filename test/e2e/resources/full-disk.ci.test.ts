@@ -57,7 +57,8 @@ test("a table that had no room for a part of a write keeps that write and the la
 });
 
 test("a member without a free byte deletes its old log, and frees its history after a compaction", async () => {
-  const { member, client } = await startOnVolume();
+  // With a quota, the member may measure the full disk first, and refuse the write that has to wait for room.
+  const { member, client } = await startOnVolume(["--quota-backend-bytes=-1"]);
   const value = randomBytes(1 << 20);
   for (let i = 0; i < 20; i++) await client.unary(rpcs.KVPut, { key: "key", value });
   await flushed(member);
