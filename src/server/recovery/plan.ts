@@ -146,10 +146,18 @@ const byRevision = (a: Source, b: Source): number => (b.extent?.revision ?? 0) -
 export const isRecovered = ({ timeline }: Source): boolean =>
   timeline?.origin === "restored" || timeline?.origin === "forced";
 
+const hasWrites = ({ extent, timeline }: Holder): boolean => extent.revision > (timeline?.firstRevision ?? Infinity);
+
+/** Whether clients have written to `source` since its recovery, so that the plan continues from it instead of the other `cluster`. */
+export function isUsedRecoveryAheadOf(source: Source, cluster: Source): boolean {
+  if (!isHolder(source) || !isHolder(cluster) || isSameTimeline(source, cluster)) return false;
+  return hasWrites(source) && isAheadOf(source, cluster);
+}
+
 /** The revisions of a foreign cluster mean nothing here. Only a branch counts, another recovery, or one that has taken writes. */
 function isAheadOf(holder: Holder, cluster: Source): boolean {
-  const hasWrites = holder.extent.revision > (holder.timeline?.firstRevision ?? Infinity);
-  const isRelated = isSameTimeline(holder, cluster) || (isRecovered(holder) && (isRecovered(cluster) || hasWrites));
+  const isRelated =
+    isSameTimeline(holder, cluster) || (isRecovered(holder) && (isRecovered(cluster) || hasWrites(holder)));
   const isUsable = holder.extent.lacks.length === 0 && !holder.hasLostFiles && !holder.isSuperseded;
   return isRelated && isUsable && byRevision(holder, cluster) < 0 && !hasReplaced(cluster, holder);
 }

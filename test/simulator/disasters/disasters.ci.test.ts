@@ -66,6 +66,17 @@ test.each<[string, Disaster]>([
   expect(steps).toBeGreaterThan(0);
 });
 
+test("the doctor sees the writes of a forced member that exits beside a majority at new addresses", async () => {
+  const disaster = disasterOf(
+    { m1: "forced", m2: "moved", m3: "moved" },
+    { archives: true, restoresArchive: true, protection: "none", thinkMs: 7_842, clientPauseMs: 2_606 },
+  );
+  const lines: string[] = [];
+  // With this seed, the majority has a leader before m1 has started.
+  passing(await simulator.runDisaster("6099", { onLine: (line) => void lines.push(line) }, disaster));
+  expect(lines.join("\n")).toMatch(/m1 has exited: run heal there.*run restore on m1/s);
+});
+
 test.each<[string, Disaster]>([
   ["restores a snapshot file on a new disk", FILE_ON_NEW_DISK],
   ["leaves --force-new-cluster in the settings", FORGOTTEN_FLAG],

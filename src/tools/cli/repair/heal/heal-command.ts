@@ -41,7 +41,7 @@ import {
   urlsAtAllSites,
 } from "../../../../server/member/lifecycle/survey.ts";
 import { Waiting } from "../../../../server/member/lifecycle/waiting.ts";
-import { isStrayBeside } from "../../../../server/recovery/plan.ts";
+import { isStrayBeside, isUsedRecoveryAheadOf } from "../../../../server/recovery/plan.ts";
 import { type Source as Description, sourceText } from "../../../../server/recovery/source.ts";
 import { sourceAt, sourceOnDisk } from "../../../../server/recovery/survey.ts";
 import { Admission, type AdmissionDeps } from "./admission.ts";
@@ -69,6 +69,7 @@ export class HealCommand {
   #hasAgreed = false;
   #hasWarned = false;
   #isDamaged = true;
+  #isRecovered = false;
   #isListening = false;
   #endpoint: JoinEndpoint | undefined;
   #own: Description | undefined;
@@ -105,7 +106,8 @@ export class HealCommand {
     if (config.isDrill) throw new ConfigError(`${config.dataDir} has the data of a drill, which has no peers`);
     this.#chosen = operator.sources && (await ChosenSources.identify(operator.sources));
     this.#surveyor.learn(config, this.#chosen?.peerUrls ?? []);
-    const { conflict } = await readOwnTimeline(disk, config);
+    const { conflict, history } = await readOwnTimeline(disk, config);
+    this.#isRecovered = conflict === undefined && history?.recovery !== undefined;
     const source = await (conflict === undefined ? this.#repair() : this.#findSource(conflict));
     if (source !== undefined) await this.#replace(source);
   }
@@ -208,13 +210,18 @@ export class HealCommand {
     return undefined;
   }
 
-  /** A damaged member exits, so the doctor sees its data only while this command waits. The plan may continue from that data. */
+  /**
+   * A damaged member exits, and so can a recovered member beside another cluster. The doctor then sees its data only while this command
+   * waits. The plan may continue from that data.
+   */
   async #mustOutlive({ url }: MemberList): Promise<boolean> {
     const { config, disk, log, operator, stopSignal } = this.#deps;
-    if (operator.discardsOwnData || !this.#isDamaged) return false;
+    if (operator.discardsOwnData || !(this.#isDamaged || this.#isRecovered)) return false;
     const other = await sourceAt(url, ANSWER_MS, this.#deps);
     this.#own ??= await sourceOnDisk(config, disk, stopSignal);
-    if (other === undefined || !isStrayBeside(other, this.#own)) return false;
+    if (other === undefined) return false;
+    const isStray = this.#isDamaged && isStrayBeside(other, this.#own);
+    if (!isStray && !(this.#isRecovered && isUsedRecoveryAheadOf(this.#own, other))) return false;
     if (!this.#hasWarned) {
       this.#hasWarned = true;
       const advice = `leave this command running: ${DOCTOR_ADVICE}. To give up the data of this member, add ${DISCARD_FLAG}`;
