@@ -56,7 +56,7 @@ test("chosen files get the tools of their suite, and flags alone choose the unit
 
 test.each([
   ["e2e/replication/crash.ci", []],
-  ["e2e/migration/mixed.ci", ["etcd"]],
+  ["e2e/migration/mixed.ci", ["etcd", "newer etcd"]],
   ["e2e/api/websocket.ci", ["newer etcd"]],
   ["kubernetes/chart.ci", ["helm"]],
   ["server/archive/disaster.ci", ["etcd", "minio"]],
