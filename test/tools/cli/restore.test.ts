@@ -220,6 +220,21 @@ describe("quorate restore", () => {
     expect(code, err).toBe(0);
   });
 
+  test("asks for each of several open timelines, although the file has a higher revision", async () => {
+    const { dir } = setVariables();
+    const own = join(extractRecording("87fa686a", "cluster", root), "archive");
+    const other = join(extractRecording("34bf4af3", "cluster", join(root, "other")), "archive");
+    const timelines = ["ce8136eb274e3a2b", "9526d29bafec4523"] as const;
+    await cp(join(other, timelines[1]), join(own, timelines[1]), { recursive: true });
+    vi.stubEnv(variableOf("archive"), `file://${own}`);
+    const refused = await typed(["restore", file, "--yes"]);
+    expect(refused).toMatchObject({ code: 1, err: expect.stringContaining("--skip-archived-writes") });
+    for (const id of timelines) expect(refused.err).toMatch(new RegExp(`timeline ${id} .* 77, on one of 2 open`));
+    expect(await nodeDisk.list(dir)).toEqual([]);
+    const { code, err } = await typed(["restore", file, "--yes", "--skip-archived-writes"]);
+    expect(code, err).toBe(0);
+  });
+
   test("another directory, a drill and etcd's names take no variable of a member", async () => {
     const { dir } = setVariables();
     for (const [program, ...words] of [
