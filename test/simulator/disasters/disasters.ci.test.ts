@@ -66,15 +66,20 @@ test.each<[string, Disaster]>([
   expect(steps).toBeGreaterThan(0);
 });
 
-test("the doctor sees the writes of a forced member that exits beside a majority at new addresses", async () => {
-  const disaster = disasterOf(
-    { m1: "forced", m2: "moved", m3: "moved" },
-    { archives: true, restoresArchive: true, protection: "none", thinkMs: 7_842, clientPauseMs: 2_606 },
-  );
+// The seed decides whether the majority has a leader before the forced member has started.
+test.each<[string, string, Partial<Disaster>, RegExp]>([
+  [
+    "exits, and the doctor sees its writes",
+    "6099",
+    { archives: true, restoresArchive: true, thinkMs: 7_842, clientPauseMs: 2_606 },
+    /m1 has exited: run heal there.*run restore on m1/s,
+  ],
+  ["serves, and that majority stops", "1", { thinkMs: 20_000 }, /m1 was recovered without this member/],
+])("beside a majority at new addresses, a forced member %s", async (_, seed, settings, expected) => {
+  const disaster = disasterOf({ m1: "forced", m2: "moved", m3: "moved" }, { protection: "none", ...settings });
   const lines: string[] = [];
-  // With this seed, the majority has a leader before m1 has started.
-  passing(await simulator.runDisaster("6099", { onLine: (line) => void lines.push(line) }, disaster));
-  expect(lines.join("\n")).toMatch(/m1 has exited: run heal there.*run restore on m1/s);
+  passing(await simulator.runDisaster(seed, { onLine: (line) => void lines.push(line) }, disaster));
+  expect(lines.join("\n")).toMatch(expected);
 });
 
 test.each<[string, Disaster]>([

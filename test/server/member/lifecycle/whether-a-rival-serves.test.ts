@@ -44,6 +44,17 @@ test.each<[string, Partial<Answered>]>([
   expect(replacementBy(serving, { ...recovered, ...change })).toBeUndefined();
 });
 
+test("members at new addresses stop for a member that was forced from their timeline, but not for a copy", () => {
+  const moved = { ...serving, urls: [urlOf("elsewhere")] };
+  const reasonFor = (origin: "forced" | "restored", ...sources: string[]) => {
+    const timeline = { ...recovered.timeline, origin, recovery: { ...recovery, sources } };
+    return replacementBy(moved, { ...recovered, timeline });
+  };
+  expect(reasonFor("forced", "old")).toContain("m1 was recovered without this member");
+  expect(reasonFor("restored", "old")).toBeUndefined();
+  expect(reasonFor("forced", "staging", "old")).toBeUndefined();
+});
+
 test("a cluster that has removed a member does not ask that member's machine", () => {
   const configured = ["m1", "m2", "m3"].map(urlOf);
   const members = (...names: string[]) => names.map((name) => ({ peerURLs: [urlOf(name)] }));

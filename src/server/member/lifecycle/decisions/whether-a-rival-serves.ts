@@ -33,9 +33,15 @@ export function unlistedRivals(
  */
 export function replacementBy(own: Own, other: Answered): string | undefined {
   const { name, timeline, revision, hasLeader, hasWrites } = other;
-  if (!hasLeader || timeline.id === own.timeline?.id || !overlap(timeline.recovery.peers, own.urls)) return undefined;
+  if (!hasLeader || timeline.id === own.timeline?.id || !isNamedBy(own, other)) return undefined;
   if (own.extent === undefined || revision <= own.extent.revision || (own.hasServed && !hasWrites)) return undefined;
   return `${name} was recovered without this member, and serves timeline ${timeline.id} at the higher revision ${revision}`;
+}
+
+/** A forced member has replaced all members of its former timeline, also those that have changed their addresses since. */
+function isNamedBy(own: Own, { timeline: { origin, recovery } }: Answered): boolean {
+  const wasForcedOut = origin === "forced" && own.timeline !== undefined && recovery.sources[0] === own.timeline.id;
+  return wasForcedOut || overlap(recovery.peers, own.urls);
 }
 
 /** This member is alone in its cluster, and its settings name `other`. So only this one member stops. */
