@@ -45,7 +45,10 @@ export interface CallKind extends CallOptions {
 }
 
 interface MemberCall extends CallOptions, Pick<CallKind, "needsNoLeader"> {
-  /** False fails at once if the member has no leader, so that the caller can try another member. */
+  /**
+   * False fails at once if the member has no leader, so that the caller can try another endpoint. With only one endpoint, a series of
+   * calls must wait instead of starting again: a proxy may send one call of each series to that member.
+   */
   readonly waitsForLeader?: boolean;
 }
 

@@ -2,6 +2,7 @@
 import { expect, onTestFinished, test } from "vitest";
 import { RangeResponse, ResponseHeader, WatchResponse } from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
+import { errors } from "../../src/api/errors.ts";
 import { overBudget } from "../../src/api/response-budget.ts";
 import { stream, unary } from "../../src/api/rpc.ts";
 import { Connection } from "../../src/client/connection.ts";
@@ -16,6 +17,7 @@ import { WaitQueue } from "../../src/client/wait-queue.ts";
 import { CommandChannel } from "../../src/tools/cli/connection/channel/command-channel.ts";
 import { WatchStream } from "../../src/tools/cli/keys/watch-stream.ts";
 import { openPort } from "../server/client-port/rpc/harness.ts";
+import { until } from "../support/until.ts";
 import { scriptedMember } from "./scripted-member.ts";
 
 const TIMEOUT_MS = 30_000;
@@ -23,7 +25,7 @@ const ignore = (): void => undefined;
 
 /** Each watch gets one progress notification. */
 async function serve({ maxConcurrentStreams = 1_000, busyReads = 0 } = {}) {
-  const member = { revision: 5, busyReads, afterRead: ignore };
+  const member = { revision: 5, busyReads, afterRead: ignore, openedWatches: 0, endWatch: ignore };
   const header = () => ResponseHeader.create({ clusterId: 1n, revision: member.revision });
   const range = unary(rpcs.KVRange, async () => {
     if (member.busyReads-- > 0) throw overBudget;
@@ -33,6 +35,8 @@ async function serve({ maxConcurrentStreams = 1_000, busyReads = 0 } = {}) {
   });
   const watch = stream(rpcs.WatchWatch, (responses) => ({
     request() {
+      member.openedWatches++;
+      member.endWatch = () => responses.end(errors.noLeader);
       for (const created of [true, false]) responses.send(WatchResponse.create({ header: header(), created }));
     },
     halfClosed: ignore,
@@ -92,6 +96,20 @@ test("watches can take all streams of a connection", async () => {
   expect(await Promise.all(keys.map((key) => db.watch(key)))).toHaveLength(3);
   const firsts = keys.map((key) => new WatchStream(connection, { key, reached: 5 }).responses().next());
   expect(await Promise.all(firsts)).toHaveLength(3);
+});
+
+test("a watch resumes behind a proxy that sends every second read to a member without a leader", async () => {
+  const { db, member } = await serve();
+  const watch = await db.watch("a");
+  const change = watch[Symbol.asyncIterator]().next();
+  let reads = 0;
+  member.afterRead = () => {
+    if (++reads % 2 === 0) throw errors.noLeader;
+  };
+  member.endWatch();
+  await until("the watch is open again", () => member.openedWatches === 2);
+  watch.close();
+  expect(await change).toMatchObject({ done: true });
 });
 
 test("a member without memory for a read ends neither a watch nor the guard of a lock", async () => {

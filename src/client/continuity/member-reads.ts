@@ -19,7 +19,7 @@ export type Read = (request: Partial<RangeRequest>) => Promise<Found>;
 export function readsAt(connection: Connection, endpoint: Endpoint, signal: AbortSignal | undefined): Read {
   return async (request) => {
     try {
-      const options = { signal, needsNoLeader: false, waitsForLeader: false };
+      const options = { signal, needsNoLeader: false, waitsForLeader: endpoint.isOnly };
       const { header, kvs, count } = await connection.callAt(endpoint, rpcs.KVRange, request, options);
       return { header: header ?? ResponseHeader.create(), pairs: kvs.map((kv) => decode(KeyValue, kv)), count };
     } catch (error) {

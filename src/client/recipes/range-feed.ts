@@ -35,7 +35,7 @@ export async function feedRange<Value>(
   let revision = 0;
   const load = async (endpoint: Endpoint): Promise<void> => {
     const options = { signal, keysOnly: false, ...(pageSize !== undefined && { pageSize }) };
-    const pages = new Pages(memberAt(connection, endpoint), range, options);
+    const pages = new Pages(memberAt(connection, endpoint, endpoint.isOnly), range, options);
     for await (const pair of pages.items((encoded) => pairOf(encoded, context))) pairs.push(pair);
     revision = pages.revision;
   };
@@ -58,7 +58,7 @@ export async function feedRange<Value>(
   try {
     const request = WatchCreateRequest.create({ ...range, startRevision: revision + 1 });
     stream.call.write({ requestUnion: { kind: "createRequest", value: request } });
-    probe(memberAt(connection, stream.endpoint), range.key, revision, ended.signal).catch((error) =>
+    probe(memberAt(connection, stream.endpoint, false), range.key, revision, ended.signal).catch((error) =>
       ended.abort(error),
     );
     await receive();
@@ -83,13 +83,13 @@ export async function checkValue<Value>(context: KeyContext<Value>, key: string,
   for (const encoded of kvs) pairOf(encoded, context);
 }
 
-function memberAt(connection: Connection, endpoint: Endpoint): Pick<Connection, "call"> {
+function memberAt(connection: Connection, endpoint: Endpoint, waitsForLeader: boolean): Pick<Connection, "call"> {
   return {
     call: (rpc, request, options) =>
       connection.callAt(endpoint, rpc, request, {
         signal: options?.signal,
         needsNoLeader: false,
-        waitsForLeader: false,
+        waitsForLeader,
       }),
   };
 }
