@@ -195,10 +195,10 @@ export const ISOLATED = [
   "tools/cli/{audit,help,channel,program,released,restore}",
   "server/client-port/rpc/http2/unsent-queue",
   "server/recovery/restore/salvage",
-  "server/member/{leases/lease-memory,lifecycle/runner}",
+  "server/{lifecycle/runner,member/leases/lease-memory}",
   "server/peer/{peer-listener,tls}",
   "platform/{logging/log-pino,memory/pressure,node-env,token-signer}",
-  "server/services/accounting",
+  "server/services/usage/accounting",
   "simulator/{simulator,world,joining/*,mutants/*}",
   "storage/{disk-usage,hash,history-sizes,long-histories,mvcc,range-counts,row-cache,synced-writes}",
 ];

@@ -1,6 +1,6 @@
 import { type Client, type ConnectOptions, connectTo } from "../client/client.ts";
 import type { Logger } from "../platform/logging/log.ts";
-import { logStart } from "../server/member/lifecycle/runner.ts";
+import { logStart } from "../server/lifecycle/runner.ts";
 import { createNodeHost } from "../server/node-host.ts";
 import type { MemberEnd } from "./member-end.ts";
 import type { MemberFlags } from "./member-flags.ts";

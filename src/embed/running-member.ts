@@ -1,6 +1,6 @@
 import type { Logger } from "../platform/logging/log.ts";
 import type { Config } from "../server/config/config.ts";
-import { MemberRunner } from "../server/member/lifecycle/runner.ts";
+import { MemberRunner } from "../server/lifecycle/runner.ts";
 import type { Member } from "../server/member/member.ts";
 import type { NodeHost } from "../server/node-host.ts";
 import type { MemberEnd } from "./member-end.ts";

@@ -1,4 +1,4 @@
-/** The states of a member, and the transitions between them. src/server/member/lifecycle/README.md draws the usual ones. */
+/** The states of a member, and the transitions between them. src/server/lifecycle/README.md draws the usual ones. */
 import { assert } from "../../raft/assert.ts";
 
 /** Probes, clients and peers get these texts. Other releases parse them, so they must not change. */

@@ -3,7 +3,7 @@ import { forDistance } from "../platform/network/distance.ts";
 import type { TlsFiles } from "../platform/tls/tls-files.ts";
 import type { Config } from "./config/config.ts";
 import { readJoinToken } from "./config/join.ts";
-import type { Host } from "./member/lifecycle/host.ts";
+import type { Host } from "./lifecycle/host.ts";
 import { PeerDialer } from "./peer/dialer.ts";
 import { NameLookup } from "./peer/name-lookup.ts";
 import { SurveyClient } from "./peer/survey-client.ts";

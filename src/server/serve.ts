@@ -10,9 +10,9 @@ import { configAgain, configOf } from "./config/command-line.ts";
 import type { Config } from "./config/config.ts";
 import { isRestorable } from "./datadir/files/damaged-data.ts";
 import { whyNotAsRoot } from "./datadir/files/run-by-root.ts";
-import type { Host } from "./member/lifecycle/host.ts";
-import { restoreAdvice } from "./member/lifecycle/restore-advice.ts";
-import { logStart, MemberRunner } from "./member/lifecycle/runner.ts";
+import type { Host } from "./lifecycle/host.ts";
+import { restoreAdvice } from "./lifecycle/restore-advice.ts";
+import { logStart, MemberRunner } from "./lifecycle/runner.ts";
 import { createNodeHost } from "./node-host.ts";
 
 const LOG_FLUSH_MS = 2_000;

@@ -1,4 +1,4 @@
-/** The time limit of a stop (src/server/member/lifecycle/incarnation.ts). */
+/** The time limit of a stop (src/server/lifecycle/incarnation.ts). */
 const STOP_LIMIT_MS = 20_000;
 
 /** Records when a process has waited for a disk that hangs or is slow. Short faults can overlap, and so outlast a stop. */

@@ -1,6 +1,6 @@
 import { type Config, parseConfig } from "../../src/server/config/config.ts";
-import type { Host, RunnerEvents } from "../../src/server/member/lifecycle/host.ts";
-import { MemberRunner } from "../../src/server/member/lifecycle/runner.ts";
+import type { Host, RunnerEvents } from "../../src/server/lifecycle/host.ts";
+import { MemberRunner } from "../../src/server/lifecycle/runner.ts";
 import type { Member } from "../../src/server/member/member.ts";
 import { clientServices } from "../../src/server/services/client-services.ts";
 import { PendingTimers } from "./pending-timers.ts";

@@ -1,7 +1,7 @@
 import { formatAddress } from "../../platform/network/address.ts";
 import { type Config, requestTimeoutMs } from "../config/config.ts";
+import type { AttachedPorts } from "../lifecycle/host.ts";
 import type { ClientCounts } from "../member/cluster/reconnections.ts";
-import type { AttachedPorts } from "../member/lifecycle/host.ts";
 import type { Server } from "../member/server.ts";
 import { moveBalancedClients } from "./balanced-clients.ts";
 import { type ClientListener, HANDSHAKE_TIMEOUT_MS, listenClient } from "./client-listener.ts";

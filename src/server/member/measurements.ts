@@ -2,7 +2,7 @@ import type { Archiver } from "../archive/member/archiver.ts";
 import { openGaps } from "../config/protection.ts";
 import type { PeerTraffic } from "../peer/transport.ts";
 import type { Replicator } from "../replication/replicator.ts";
-import type { TimelineKeeper } from "./lifecycle/timeline/timeline-keeper.ts";
+import type { TimelineKeeper } from "./timeline/timeline-keeper.ts";
 import type { Upkeep } from "./upkeep/upkeep.ts";
 import type { Watches } from "./watches.ts";
 

@@ -19,6 +19,7 @@ import { sharedSettings } from "../config/shared-settings.ts";
 import { memberDirOf } from "../datadir/files/state-files.ts";
 import { refuseLostDisk } from "../datadir/start/join.ts";
 import { type MemberData, release } from "../datadir/start/member-data.ts";
+import { sourceOfRunning } from "../lifecycle/own-source.ts";
 import { ask } from "../peer/question.ts";
 import type { PeerCallbacks, PeerHttpHandler, PeerIdentity, PeerTransport } from "../peer/transport.ts";
 import type { Source } from "../recovery/source.ts";
@@ -36,22 +37,21 @@ import { RootSetup } from "./auth/root-setup.ts";
 import { ClusterKeeper } from "./cluster/cluster-keeper.ts";
 import { type ClientCounts, Reconnections } from "./cluster/reconnections.ts";
 import { stallsText } from "./cluster/resignation.ts";
+import { promoteIfMarked } from "./cluster/self-promotion.ts";
 import { SettingsCheck } from "./cluster/settings-check.ts";
 import { versionsOf } from "./cluster/versions.ts";
 import { CountedChanges } from "./counted-changes.ts";
 import { LeaseKeeper } from "./leases/lease-keeper.ts";
-import { promoteIfMarked } from "./lifecycle/joining/self-promotion.ts";
-import { sourceOfRunning } from "./lifecycle/own-source.ts";
-import { Rescue, type RescueDeps } from "./lifecycle/sites/rescue.ts";
-import { KnownTimeline } from "./lifecycle/timeline/known-timeline.ts";
-import { TimelineKeeper } from "./lifecycle/timeline/timeline-keeper.ts";
 import { createServer, type MemberParts, RoleListeners } from "./member-server.ts";
 import { createPeerRoutes } from "./peer-routes.ts";
 import { Copies } from "./repair/copies.ts";
 import { Donor } from "./repair/donor.ts";
+import { Rescue, type RescueDeps } from "./repair/rescue.ts";
 import { Scrubber, type ScrubberDeps } from "./repair/scrubber.ts";
 import { RestartCheck, type RestartDeps } from "./restart-check.ts";
 import type { Server } from "./server.ts";
+import { KnownTimeline } from "./timeline/known-timeline.ts";
+import { TimelineKeeper } from "./timeline/timeline-keeper.ts";
 import { positionOf } from "./upkeep/store-comparison.ts";
 import { Upkeep } from "./upkeep/upkeep.ts";
 import { watchLimits } from "./watch-limits.ts";
@@ -98,9 +98,9 @@ export interface MemberDeps extends ReplicatorDeps, RestartDeps {
   /** The alarm CORRUPT was raised for this member or for all members. */
   readonly onCorrupt?: (() => void) | undefined;
   readonly onDamagedLog?: ScrubberDeps["onDamagedLog"];
-  /** For --join (lifecycle/joining/autopilot.ts). The member is ready only when this part is. */
+  /** For --join (src/server/lifecycle/joining/autopilot.ts). The member is ready only when this part is. */
   readonly createAutopilot?: (replicator: Replicator, cluster: ClusterKeeper) => Autopilot;
-  /** For a recovered cluster (lifecycle/timeline/siblings.ts). The member is ready only when this part is. */
+  /** For a recovered cluster (src/server/lifecycle/split-brain/siblings.ts). The member is ready only when this part is. */
   readonly watchSiblings?: (
     replicator: Replicator,
     cluster: ClusterKeeper,

@@ -7,7 +7,7 @@ import type { LostDiskCheck } from "../replication/lost-disk-check.ts";
 import type { Replicator } from "../replication/replicator.ts";
 import type { RootSetup } from "./auth/root-setup.ts";
 import type { Departure } from "./cluster/departure.ts";
-import type { TimelineKeeper } from "./lifecycle/timeline/timeline-keeper.ts";
+import type { TimelineKeeper } from "./timeline/timeline-keeper.ts";
 
 /**
  * Announces this member's name and client URLs through the log, and resolves when the cluster version is known. The

@@ -18,7 +18,7 @@ import type { SettingsCheck } from "./cluster/settings-check.ts";
 import type { Versions } from "./cluster/versions.ts";
 import type { LeaseTime } from "./leases/lease-requests.ts";
 import type { Measurements } from "./measurements.ts";
-import type { ServiceCheck } from "./service/service-check.ts";
+import type { ServiceCheck } from "./readiness/service-check.ts";
 import type { MemberStatus } from "./status.ts";
 import type { KvHash } from "./upkeep/kv-hashes.ts";
 

@@ -27,7 +27,7 @@ export function mayExchange(own: string | undefined, other: string | undefined):
 }
 
 export const TIMELINE_PATH = "/quorate/history";
-/** Its messages name the timeline themselves (src/server/member/lifecycle/joining/messages.ts). */
+/** Its messages name the timeline themselves (src/server/lifecycle/joining/messages.ts). */
 export const JOIN_PATH = "/quorate/join";
 /** Every process tells here what data it has (src/server/recovery/source.ts). */
 export const SOURCE_PATH = "/quorate/source";

@@ -15,10 +15,10 @@ import { ApiError, Code, errors } from "../../api/errors.ts";
 import { type AnyHandler, type CallContext, IGNORE_REQUESTS, type RequestReceiver } from "../../api/rpc.ts";
 import { microtask } from "../../platform/microtask.ts";
 import type { Server } from "../member/server.ts";
-import { KeyQueue, leaseFor, type QueueDeps, type QueueOptions, queueDeps } from "./key-queue.ts";
-import { asUnknown, recipe } from "./recipe.ts";
-import { type StreamCall, stoppableStream } from "./stream-call.ts";
-import { watchPermission } from "./watch-permission.ts";
+import { KeyQueue, leaseFor, type QueueDeps, type QueueOptions, queueDeps } from "./locks/key-queue.ts";
+import { asUnknown, recipe } from "./locks/recipe.ts";
+import { type StreamCall, stoppableStream } from "./streams/stream-call.ts";
+import { watchPermission } from "./watches/watch-permission.ts";
 
 const noLeader = new ApiError(Code.Unknown, "election: no leader");
 const notLeader = new ApiError(Code.Unknown, "election: not leader");

@@ -15,14 +15,14 @@ import type { Server } from "../member/server.ts";
 import { AS_ANYONE, txnAccesses } from "../state/auth/access.ts";
 import { isReadTxn, newestRevisionOf, oldestRevisionOf, planReadTxn } from "../state/read-txn.ts";
 import { needsTrial, refusalOf } from "../state/txn-trial.ts";
-import { refuseIfLarge } from "./memory-refusal.ts";
+import { refuseIfLarge } from "./guards/memory-refusal.ts";
 import type { ServiceOptions } from "./options.ts";
-import { createReadRange, LinearizableRange } from "./range.ts";
-import { sendRange } from "./range-stream.ts";
-import { ReadBudget } from "./read-budget.ts";
-import { slicedRunner } from "./read-jobs.ts";
-import { SlicedReader } from "./sliced-reader.ts";
-import { stoppableStream } from "./stream-call.ts";
+import { createReadRange, LinearizableRange } from "./ranges/range.ts";
+import { sendRange } from "./ranges/range-stream.ts";
+import { ReadBudget } from "./ranges/read-budget.ts";
+import { slicedRunner } from "./ranges/read-jobs.ts";
+import { SlicedReader } from "./ranges/sliced-reader.ts";
+import { stoppableStream } from "./streams/stream-call.ts";
 
 export function kvService(server: Server, options: ServiceOptions): AnyHandler[] {
   const { mvcc } = server.state;

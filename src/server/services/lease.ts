@@ -4,9 +4,9 @@ import { type AnyHandler, type CallContext, replying, unary } from "../../api/rp
 import { Job } from "../../platform/scheduling/job.ts";
 import type { Server } from "../member/server.ts";
 import { seekerOf } from "../state/sorted-keys.ts";
-import { keepAliveHandler } from "./keep-alive.ts";
-import { checkKeys, checkLease, currentHeader } from "./lease-checks.ts";
-import { ListMemory, withItems } from "./long-lists.ts";
+import { keepAliveHandler } from "./leases/keep-alive.ts";
+import { checkKeys, checkLease, currentHeader } from "./leases/lease-checks.ts";
+import { ListMemory, withItems } from "./leases/long-lists.ts";
 import type { ServiceOptions } from "./options.ts";
 
 /** The longest time-to-live that a client may request (L-1), about 285 years. */

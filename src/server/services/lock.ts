@@ -3,8 +3,8 @@ import { rpcs } from "../../../proto/generated/services.ts";
 import { errors } from "../../api/errors.ts";
 import type { AnyHandler } from "../../api/rpc.ts";
 import type { Server } from "../member/server.ts";
-import { KeyQueue, type QueueOptions, queueDeps } from "./key-queue.ts";
-import { recipe } from "./recipe.ts";
+import { KeyQueue, type QueueOptions, queueDeps } from "./locks/key-queue.ts";
+import { recipe } from "./locks/recipe.ts";
 
 const NO_VALUE = new Uint8Array();
 

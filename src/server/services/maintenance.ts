@@ -12,8 +12,8 @@ import { compareVersions } from "../../api/versions.ts";
 import type { Server } from "../member/server.ts";
 import { alarmProposal } from "../state/alarms.ts";
 import type { ServiceOptions } from "./options.ts";
-import { sendDatabase } from "./snapshot.ts";
-import { stoppableStream } from "./stream-call.ts";
+import { sendDatabase } from "./streams/snapshot.ts";
+import { stoppableStream } from "./streams/stream-call.ts";
 
 /** Clients can raise alarms for any id, and no quota counts them. Members need two each. */
 const MAX_ALARMS = 1_024;

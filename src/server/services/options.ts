@@ -2,7 +2,7 @@ import type { Env } from "../../platform/env.ts";
 import type { MemoryPressure } from "../../platform/memory/pressure.ts";
 import type { Shares } from "../../platform/memory/shares.ts";
 import type { Observer } from "../../platform/metrics/observer.ts";
-import type { ReadBudget } from "./read-budget.ts";
+import type { ReadBudget } from "./ranges/read-budget.ts";
 import type { Accounting } from "./usage/accounting.ts";
 
 export interface ServiceOptions {

@@ -7,9 +7,9 @@ import type { AnyHandler, RequestReceiver } from "../../api/rpc.ts";
 import type { Timer } from "../../platform/env.ts";
 import type { Server } from "../member/server.ts";
 import type { ServiceOptions } from "./options.ts";
-import { type StreamCall, stoppableStream } from "./stream-call.ts";
-import { watchPermission } from "./watch-permission.ts";
-import { WatchSender } from "./watch-sender.ts";
+import { type StreamCall, stoppableStream } from "./streams/stream-call.ts";
+import { watchPermission } from "./watches/watch-permission.ts";
+import { WatchSender } from "./watches/watch-sender.ts";
 
 /** The bytes of responses that are sent before `writable` is checked again. */
 const BATCH_BYTES = 256 << 10;

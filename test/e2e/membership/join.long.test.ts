@@ -2,7 +2,7 @@ import { readdir, rm } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { hexId } from "../../../src/api/ids.ts";
-import { vacatedUrl } from "../../../src/server/member/lifecycle/joining/join-handler.ts";
+import { vacatedUrl } from "../../../src/server/lifecycle/joining/join-handler.ts";
 import { quorate } from "../../support/cluster.ts";
 import { run } from "../../support/etcdctl.ts";
 import { until } from "../../support/until.ts";

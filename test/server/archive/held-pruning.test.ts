@@ -4,7 +4,7 @@ import { must } from "../../../raft/assert.ts";
 import { type Stage, until } from "../../simulator/joining/stage.ts";
 import { startAll } from "../../simulator/schedules/steps.ts";
 import { ARCHIVE_URL } from "../../simulator/sim-archive.ts";
-import { type Host, INITIAL_MEMBERS, play } from "../member/lifecycle/timeline/branch-scene.ts";
+import { type Host, INITIAL_MEMBERS, play } from "../member/timeline/branch-scene.ts";
 
 const budget = vi.hoisted(() => ({ hasMemory: false }));
 vi.mock(import("../../simulator/sim-archive.ts"), async (load) => {

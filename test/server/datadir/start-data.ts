@@ -2,8 +2,8 @@ import { Observer } from "../../../src/platform/metrics/observer.ts";
 import type { Config } from "../../../src/server/config/config.ts";
 import type { BootDeps } from "../../../src/server/datadir/start/bootstrap.ts";
 import type { MemberData } from "../../../src/server/datadir/start/member-data.ts";
-import type { Host } from "../../../src/server/member/lifecycle/host.ts";
-import { MemberRunner } from "../../../src/server/member/lifecycle/runner.ts";
+import type { Host } from "../../../src/server/lifecycle/host.ts";
+import { MemberRunner } from "../../../src/server/lifecycle/runner.ts";
 
 export type StartDeps = BootDeps & Pick<Host, "askPeer" | "resolveHost" | "adoption">;
 

@@ -16,8 +16,8 @@ import { openMemoryStore } from "../../../storage/store/memory-store.ts";
 import { type Stage, until } from "../../simulator/joining/stage.ts";
 import { joining, restartEmpty, tryPut } from "../../simulator/schedules/steps.ts";
 import { ARCHIVE_URL } from "../../simulator/sim-archive.ts";
-import { type Host, type Hosts, play } from "./lifecycle/timeline/branch-scene.ts";
 import { configOf } from "./lone-member.ts";
+import { type Host, type Hosts, play } from "./timeline/branch-scene.ts";
 
 const { NONE, NOSPACE, CORRUPT } = AlarmType;
 

@@ -16,7 +16,7 @@ import { ITEM_WORK } from "../../../src/platform/scheduling/meter.ts";
 import type { Server } from "../../../src/server/member/server.ts";
 import { kvService } from "../../../src/server/services/kv.ts";
 import type { ServiceOptions } from "../../../src/server/services/options.ts";
-import { ReadBudget } from "../../../src/server/services/read-budget.ts";
+import { ReadBudget } from "../../../src/server/services/ranges/read-budget.ts";
 import { answerOf } from "../../support/answer-of.ts";
 import { compare, keys, op, pairs } from "../state/harness.ts";
 import { FakeServer, fullHeader, invoke } from "./fake-server.ts";

@@ -112,7 +112,7 @@ test.each<Mistake & { disaster: Disaster; checker: string }>([
   },
   {
     name: "members serve beside a rival",
-    file: "src/server/member/lifecycle/timeline/rival-check.ts",
+    file: "src/server/lifecycle/split-brain/rival-check.ts",
     from: "if (reason !== undefined) await",
     to: "if (false) await",
     disaster: disasterOf({ m1: "foreign", m2: "sound", m3: "sound" }, { ...ETCD, thinkMs: 20_000 }),
@@ -120,7 +120,7 @@ test.each<Mistake & { disaster: Disaster; checker: string }>([
   },
   {
     name: "empty members bootstrap beside their archive",
-    file: "src/server/member/lifecycle/timeline/former-cluster.ts",
+    file: "src/server/lifecycle/split-brain/former-cluster.ts",
     from: "extent.revision > revision",
     to: "false",
     disaster: disasterOf({ m1: "empty", m2: "empty", m3: "empty" }, { ...ETCD, archives: true, thinkMs: 8_000 }),

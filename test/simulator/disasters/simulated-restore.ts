@@ -7,7 +7,7 @@ import { NEWEST } from "../../../src/server/archive/catalog.ts";
 import type { Config } from "../../../src/server/config/config.ts";
 import { FILE_HASH_BYTES } from "../../../src/server/datadir/files/store-file.ts";
 import { raisedByClock } from "../../../src/server/datadir/timeline/raised-revision.ts";
-import type { Host } from "../../../src/server/member/lifecycle/host.ts";
+import type { Host } from "../../../src/server/lifecycle/host.ts";
 import { makeMember } from "../../../src/server/recovery/restore/new-member.ts";
 import { restoreArchive } from "../../../src/server/recovery/restore/restore-archive.ts";
 import { finishRestore } from "../../../src/server/recovery/restore/restore-in-place.ts";

@@ -1,7 +1,7 @@
 /** The subcommands with which the simulated operator changes a cluster. */
 import { ConfigError } from "../../../src/server/config/flag-values.ts";
-import type { Host } from "../../../src/server/member/lifecycle/host.ts";
-import { Channel } from "../../../src/server/member/lifecycle/joining/channel.ts";
+import type { Host } from "../../../src/server/lifecycle/host.ts";
+import { Channel } from "../../../src/server/lifecycle/joining/channel.ts";
 import { setVoters } from "../../../src/tools/cli/members/set-voters.ts";
 import { type Recovery, recover } from "../../../src/tools/cli/repair/force/force-command.ts";
 import { createSimEnv } from "../sim-env.ts";

@@ -1,5 +1,5 @@
 import { SUPERSEDED } from "../../../src/api/data-lost.ts";
-import { ASK_MS } from "../../../src/server/member/lifecycle/survey.ts";
+import { ASK_MS } from "../../../src/server/lifecycle/survey.ts";
 import type { DiskOperation } from "../../../storage/disk/memory-disk.ts";
 import { NOWHERE } from "../sim-network.ts";
 import type { Fleet, Pod } from "./fleet.ts";

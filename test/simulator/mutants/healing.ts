@@ -33,7 +33,7 @@ export const healingMutants: readonly Mutant[] = [
   },
   {
     name: "damaged-members-give-nothing",
-    file: "src/server/member/lifecycle/healing.ts",
+    file: "src/server/lifecycle/healing.ts",
     from: `repair.isDisputed ? undefined :`,
     to: `repair.isDisputed || repair.hasLostRows ? undefined :`,
     why: "Members that are all damaged wait for each other, although each revision has an intact copy.",

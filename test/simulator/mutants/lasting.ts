@@ -26,7 +26,7 @@ export const lastingMutants: readonly Mutant[] = [
   },
   {
     name: "follower-ready-without-entries",
-    file: "src/server/member/service/read-probe.ts",
+    file: "src/server/member/readiness/read-probe.ts",
     from: "(this.#isReading && !isApplying)",
     to: "(this.#isReading && isApplying)",
     why: "A follower that gets only heartbeats says that it is ready, and fails all requests.",

@@ -24,7 +24,7 @@ export const regressions: readonly Regression[] = [
   },
   {
     name: "an-interrupted-move-removes-a-voter",
-    file: "src/server/member/lifecycle/joining/member-records.ts",
+    file: "src/server/lifecycle/joining/member-records.ts",
     from: `.slice(size + extraIn(records))`,
     to: `.slice(size)`,
     scenario: ["simulator/schedules/sites", "during an interrupted move"],

@@ -143,7 +143,7 @@ export const serverMutants: readonly Mutant[] = [
   },
   {
     name: "header-newer-than-its-pairs",
-    file: "src/server/services/sliced-reader.ts",
+    file: "src/server/services/ranges/sliced-reader.ts",
     from: `pairs.response({ header, more,`,
     to: `pairs.response({ header: { ...header, revision: this.#mvcc.currentRevision }, more,`,
     why: "A range that takes several turns reports a later revision than that of its pairs.",

@@ -11,7 +11,7 @@ function withReplicas(episode: string): Partial<Setup> {
 export const siteMutants: readonly (Mutant & { readonly aim: Partial<Setup> })[] = [
   {
     name: "a-replica-joins-as-a-learner",
-    file: "src/server/member/lifecycle/joining/join-handler.ts",
+    file: "src/server/lifecycle/joining/join-handler.ts",
     from: `membership.admit(name, urls, role,`,
     to: `membership.admit(name, urls, role && "learner",`,
     why: "A member with --replica promotes itself, and votes.",
@@ -21,7 +21,7 @@ export const siteMutants: readonly (Mutant & { readonly aim: Partial<Setup> })[]
   },
   {
     name: "the-old-site-goes-on",
-    file: "src/server/member/lifecycle/incarnation.ts",
+    file: "src/server/lifecycle/incarnation.ts",
     from: `this.member.withdraw(reason, SUPERSEDED).catch(this.#exit);`,
     to: `Promise.resolve(log.warn({ reason }, SUPERSEDED.message));`,
     why: "The old voters keep serving after they have met their promoted replicas.",
@@ -31,7 +31,7 @@ export const siteMutants: readonly (Mutant & { readonly aim: Partial<Setup> })[]
   },
   {
     name: "a-retired-voter-forgets",
-    file: "src/server/member/lifecycle/inspect.ts",
+    file: "src/server/lifecycle/inspect.ts",
     from: `isSuperseded: data.isSuperseded,`,
     to: `isSuperseded: false,`,
     why: "The old site serves again when it restarts while it is partitioned.",

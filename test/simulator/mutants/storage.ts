@@ -334,12 +334,12 @@ export const storageMutants: readonly Mutant[] = [
   },
   {
     name: "pinned-too-high",
-    file: "src/server/services/sliced-reader.ts",
+    file: "src/server/services/ranges/sliced-reader.ts",
     from: `#pinned(revision, context, async (job, share) => {`,
     to: `#pinned(this.#mvcc.currentRevision, context, async (job, share) => {`,
     why: "A compaction removes the data of a read at an old revision that takes several turns.",
     seenBy: ["linearizability", "member"],
-    scenario: ["server/services/old-range", "keeps its old revision from a compaction"],
+    scenario: ["server/services/ranges/old-range", "keeps its old revision from a compaction"],
     direct: compacting([], {
       members: 1,
       tinyLimits: true,

@@ -19,7 +19,7 @@ export const timelineMutants: readonly Mutant[] = [
   },
   {
     name: "old-data-takes-any-timeline-id",
-    file: "src/server/member/lifecycle/timeline/timeline-keeper.ts",
+    file: "src/server/member/timeline/timeline-keeper.ts",
     from: `isOpen && isSameTimeline(own, report)`,
     to: `isOpen && report.claim !== NEW`,
     why: "A member whose data is older than timeline ids joins a cluster that was bootstrapped again.",

@@ -1,7 +1,7 @@
 /** Schedules in which two idle clusters write to the register of one archive at the same time. */
 import { expect, test, vi } from "vitest";
 import { openTimelines, readOverview } from "../../../src/server/archive/overview.ts";
-import { Host, play } from "../../server/member/lifecycle/timeline/branch-scene.ts";
+import { Host, play } from "../../server/member/timeline/branch-scene.ts";
 import { type Stage, until } from "../joining/stage.ts";
 import { ARCHIVE_URL } from "../sim-archive.ts";
 import { joining } from "./steps.ts";

@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { PATIENT } from "../../../src/api/call-limits.ts";
 import { NEWEST, readCatalogs } from "../../../src/server/archive/catalog.ts";
-import { type Host, INITIAL_MEMBERS, play } from "../../server/member/lifecycle/timeline/branch-scene.ts";
+import { type Host, INITIAL_MEMBERS, play } from "../../server/member/timeline/branch-scene.ts";
 import { type Stage, until } from "../joining/stage.ts";
 import { ARCHIVE_URL } from "../sim-archive.ts";
 import { joining, startAll } from "./steps.ts";

@@ -4,7 +4,7 @@ import { must } from "../../../raft/assert.ts";
 import { PATIENT } from "../../../src/api/call-limits.ts";
 import { ENCRYPTED } from "../../../src/server/archive/archive.ts";
 import { readCatalogs } from "../../../src/server/archive/catalog.ts";
-import { type Host, INITIAL_MEMBERS, play } from "../../server/member/lifecycle/timeline/branch-scene.ts";
+import { type Host, INITIAL_MEMBERS, play } from "../../server/member/timeline/branch-scene.ts";
 import { Lie } from "../archive-lies.ts";
 import { restored } from "../checkers/archive.ts";
 import { RECIPIENT } from "../joining/fleet.ts";

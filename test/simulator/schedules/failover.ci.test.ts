@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { must } from "../../../raft/assert.ts";
 import { type Archive, WrongKeyError } from "../../../src/server/archive/archive.ts";
 import type { Recovery } from "../../../src/tools/cli/repair/force/force-command.ts";
-import { playOnStage } from "../../server/member/lifecycle/timeline/branch-scene.ts";
+import { playOnStage } from "../../server/member/timeline/branch-scene.ts";
 import { forceNewCluster, orderVoters } from "../joining/commands.ts";
 import type { Pod } from "../joining/fleet.ts";
 import { expectRetired, noteCopies } from "../joining/sites/checks.ts";

@@ -1,6 +1,6 @@
 /** The first election after a restart. Each test restarts several times, because the election timeouts are random. */
 import { expect, test } from "vitest";
-import { type Host, INITIAL_MEMBERS, play } from "../../server/member/lifecycle/timeline/branch-scene.ts";
+import { type Host, INITIAL_MEMBERS, play } from "../../server/member/timeline/branch-scene.ts";
 import type { Stage } from "../joining/stage.ts";
 import { startAll } from "./steps.ts";
 

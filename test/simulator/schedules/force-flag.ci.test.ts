@@ -1,6 +1,6 @@
 /** etcd's flag --force-new-cluster in the hands of an operator who forgets it, or puts it on every machine. */
 import { expect, test } from "vitest";
-import { type Host, type Hosts, INITIAL_MEMBERS, play } from "../../server/member/lifecycle/timeline/branch-scene.ts";
+import { type Host, type Hosts, INITIAL_MEMBERS, play } from "../../server/member/timeline/branch-scene.ts";
 import type { Stage } from "../joining/stage.ts";
 import { ARCHIVE_URL } from "../sim-archive.ts";
 import { joining, restartEmpty, startAll } from "./steps.ts";

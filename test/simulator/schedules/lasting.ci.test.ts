@@ -2,10 +2,10 @@
 import { expect, test, vi } from "vitest";
 import { must } from "../../../raft/assert.ts";
 import { PATIENT } from "../../../src/api/call-limits.ts";
+import { REACH } from "../../../src/server/lifecycle/sites/link-check.ts";
 import { STALLS } from "../../../src/server/member/cluster/resignation.ts";
-import { REACH } from "../../../src/server/member/lifecycle/sites/link-check.ts";
-import { ECHO } from "../../../src/server/member/service/service-questions.ts";
-import { type Host, type Hosts, INITIAL_MEMBERS, play } from "../../server/member/lifecycle/timeline/branch-scene.ts";
+import { ECHO } from "../../../src/server/member/readiness/service-questions.ts";
+import { type Host, type Hosts, INITIAL_MEMBERS, play } from "../../server/member/timeline/branch-scene.ts";
 import { type Stage, until } from "../joining/stage.ts";
 import { WRONG_MTU } from "../lasting/faults.ts";
 import type { LinkLimits } from "../narrow-link.ts";

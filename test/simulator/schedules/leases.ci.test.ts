@@ -4,7 +4,7 @@ import { must } from "../../../raft/assert.ts";
 import { PATIENT } from "../../../src/api/call-limits.ts";
 import { errors } from "../../../src/api/errors.ts";
 import { promised } from "../../../src/api/waiter.ts";
-import { type Host, INITIAL_MEMBERS, play } from "../../server/member/lifecycle/timeline/branch-scene.ts";
+import { type Host, INITIAL_MEMBERS, play } from "../../server/member/timeline/branch-scene.ts";
 import { joining, startAll, tryPut } from "./steps.ts";
 
 const LEASE = { ID: 7n, TTL: 60 };

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { playOnStage } from "../../server/member/lifecycle/timeline/branch-scene.ts";
+import { playOnStage } from "../../server/member/timeline/branch-scene.ts";
 import { moveVoters, orderVoters } from "../joining/commands.ts";
 import type { Pod } from "../joining/fleet.ts";
 import { converge } from "../joining/stage.ts";

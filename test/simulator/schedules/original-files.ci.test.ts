@@ -1,6 +1,6 @@
 /** Moves, failovers and reinstalled sites, during which no setting of a member changes. */
 import { expect, test } from "vitest";
-import { playOnStage } from "../../server/member/lifecycle/timeline/branch-scene.ts";
+import { playOnStage } from "../../server/member/timeline/branch-scene.ts";
 import { moveVoters } from "../joining/commands.ts";
 import type { Pod } from "../joining/fleet.ts";
 import { giveUp, promote } from "../joining/sites/failovers.ts";

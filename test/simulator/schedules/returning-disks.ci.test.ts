@@ -2,7 +2,7 @@
 import { describe, expect, test, vi } from "vitest";
 import { addRecord, endOfTimeline } from "../../../src/server/archive/lineage.ts";
 import { readOverview } from "../../../src/server/archive/overview.ts";
-import { Host, type Hosts, INITIAL_MEMBERS, play } from "../../server/member/lifecycle/timeline/branch-scene.ts";
+import { Host, type Hosts, INITIAL_MEMBERS, play } from "../../server/member/timeline/branch-scene.ts";
 import { Lie } from "../archive-lies.ts";
 import { type Stage, until } from "../joining/stage.ts";
 import { ARCHIVE_URL } from "../sim-archive.ts";

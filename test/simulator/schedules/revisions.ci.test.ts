@@ -6,7 +6,7 @@ import { NEWEST, readCatalogs } from "../../../src/server/archive/catalog.ts";
 import { chooseTimeline } from "../../../src/server/archive/which-timeline-to-restore.ts";
 import { restoreArchive } from "../../../src/server/recovery/restore/restore-archive.ts";
 import { configWith, Machine } from "../../server/datadir/machine.ts";
-import { type Host, type Hosts, INITIAL_MEMBERS, play } from "../../server/member/lifecycle/timeline/branch-scene.ts";
+import { type Host, type Hosts, INITIAL_MEMBERS, play } from "../../server/member/timeline/branch-scene.ts";
 import { restored } from "../checkers/archive.ts";
 import { forceNewCluster } from "../joining/commands.ts";
 import { SeenRevisions } from "../joining/seen-revisions.ts";

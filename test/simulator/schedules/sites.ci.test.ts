@@ -1,7 +1,7 @@
 /** Schedules with replicas. The fleet restarts each process that ends, and `converge` checks the roles, the timeline and the writes. */
 import { expect, test } from "vitest";
 import { must } from "../../../raft/assert.ts";
-import { playOnStage } from "../../server/member/lifecycle/timeline/branch-scene.ts";
+import { playOnStage } from "../../server/member/timeline/branch-scene.ts";
 import { forceNewCluster, moveVoters, orderVoters } from "../joining/commands.ts";
 import { changeAddress, roll, scale, TWIN_HOST } from "../joining/episodes.ts";
 import { Pod } from "../joining/fleet.ts";

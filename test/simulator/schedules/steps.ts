@@ -5,7 +5,7 @@ import { PATIENT } from "../../../src/api/call-limits.ts";
 import { ApiError } from "../../../src/api/errors.ts";
 import type { PeerHttpAnswer } from "../../../src/server/peer/transport.ts";
 import { MemoryDisk } from "../../../storage/disk/memory-disk.ts";
-import type { Host, Hosts } from "../../server/member/lifecycle/timeline/branch-scene.ts";
+import type { Host, Hosts } from "../../server/member/timeline/branch-scene.ts";
 import type { Stage } from "../joining/stage.ts";
 import { peerUrl } from "../sim-network.ts";
 

@@ -2,7 +2,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { must } from "../../../raft/assert.ts";
 import { PATIENT } from "../../../src/api/call-limits.ts";
 import { Scrubber } from "../../../src/server/member/repair/scrubber.ts";
-import { INITIAL_MEMBERS, play } from "../../server/member/lifecycle/timeline/branch-scene.ts";
+import { INITIAL_MEMBERS, play } from "../../server/member/timeline/branch-scene.ts";
 import { until } from "../joining/stage.ts";
 import { startAll } from "./steps.ts";
 

@@ -1,7 +1,7 @@
 /** `quorate force-new-cluster` with a survivor whose answers the test chooses. */
 import { expect, test } from "vitest";
-import { Channel } from "../../../src/server/member/lifecycle/joining/channel.ts";
-import type { Presence, View } from "../../../src/server/member/lifecycle/joining/messages.ts";
+import { Channel } from "../../../src/server/lifecycle/joining/channel.ts";
+import type { Presence, View } from "../../../src/server/lifecycle/joining/messages.ts";
 import { recover } from "../../../src/tools/cli/repair/force/force-command.ts";
 import { FakeEnv } from "../../support/fake-env.ts";
 

@@ -1,6 +1,6 @@
 /**
  * What can keep a member from opening its data. This file finds the obstacles that show before the data is opened, and bootstrap.ts
- * finds the others. Neither decides what follows: the member heals or exits (src/server/member/lifecycle/decisions/from-disk.ts).
+ * finds the others. Neither decides what follows: the member heals or exits (src/server/lifecycle/decisions/from-disk.ts).
  */
 import type { Disk } from "../../../../storage/disk/disk.ts";
 import type { Config } from "../../config/config.ts";

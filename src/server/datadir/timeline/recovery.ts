@@ -1,6 +1,6 @@
 /**
  * What a member that continues alone records about that recovery. An operator may run the same command on every machine. The members
- * then recognize each other by this record, and only one continues (src/server/member/lifecycle/decisions/which-sibling-continues.ts).
+ * then recognize each other by this record, and only one continues (src/server/lifecycle/decisions/which-sibling-continues.ts).
  */
 import { count, list, optional, shape, text } from "../../../platform/json-shape.ts";
 import { isTimelineId } from "../../peer/timeline-claim.ts";

@@ -27,7 +27,7 @@
  * The revision is raised before the member runs (forced-raise.ts), unless the command has --keep-revision.
  *
  * The command does not remove replicas. They stay in the member list, and fetch the new state when they meet this member
- * (src/server/member/lifecycle/sites/README.md).
+ * (src/server/lifecycle/sites/README.md).
  */
 
 import { ConfChangeType } from "../../../../proto/generated/raftpb.ts";

@@ -1,7 +1,7 @@
 import type { AnyHandler, CallContext, Reply } from "../../../api/rpc.ts";
 import { LARGEST_SHARES } from "../../../platform/memory/shares.ts";
 import type { Server } from "../../member/server.ts";
-import { refuseStream } from "../stream-call.ts";
+import { refuseStream } from "../streams/stream-call.ts";
 import { HeldRequests } from "./held-requests.ts";
 import { accessTo } from "./method-access.ts";
 

@@ -11,7 +11,7 @@ import type {
 import type { Timer } from "../../../platform/env.ts";
 import type { Server } from "../../member/server.ts";
 import type { ServiceOptions } from "../options.ts";
-import { refuseStream, StreamLife } from "../stream-call.ts";
+import { refuseStream, StreamLife } from "../streams/stream-call.ts";
 import { repeatsOften, repeatsOnce } from "./client-kinds.ts";
 import { LeaderGuard } from "./leader-guard.ts";
 import { type Method, methodAt } from "./methods.ts";

@@ -3,7 +3,7 @@ import type { CallContext, Reply, RequestReceiver, ResponseStream } from "../../
 import type { Env, Timer } from "../../../platform/env.ts";
 import type { Server } from "../../member/server.ts";
 import type { ServiceOptions } from "../options.ts";
-import { StreamLife } from "../stream-call.ts";
+import { StreamLife } from "../streams/stream-call.ts";
 
 /** How long a call that requires a leader tolerates that there is none, in election timeouts (W-15). */
 const TIMEOUT_ELECTIONS = 3;

@@ -2,8 +2,8 @@
 
 import type { Env } from "../../../platform/env.ts";
 import { ConfigError } from "../../../server/config/flag-values.ts";
-import { type Channel, memberUrlsOf } from "../../../server/member/lifecycle/joining/channel.ts";
-import { NoReply, type Verdict, type View } from "../../../server/member/lifecycle/joining/messages.ts";
+import { type Channel, memberUrlsOf } from "../../../server/lifecycle/joining/channel.ts";
+import { NoReply, type Verdict, type View } from "../../../server/lifecycle/joining/messages.ts";
 import {
   answersText,
   isSameCluster,
@@ -11,7 +11,7 @@ import {
   presencesIn,
   type Running,
   runningMembers,
-} from "../../../server/member/lifecycle/joining/presences.ts";
+} from "../../../server/lifecycle/joining/presences.ts";
 import { sleep } from "../../../server/replication/timers.ts";
 
 const POLL_MS = 200;

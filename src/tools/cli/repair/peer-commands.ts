@@ -8,7 +8,7 @@ import { readIdentities } from "../../../server/config/archive.ts";
 import { configOf } from "../../../server/config/command-line.ts";
 import type { Config } from "../../../server/config/config.ts";
 import { flagOf } from "../../../server/config/flags.ts";
-import { Channel } from "../../../server/member/lifecycle/joining/channel.ts";
+import { Channel } from "../../../server/lifecycle/joining/channel.ts";
 import { peerAccess } from "../../../server/peer-access.ts";
 import type { Run } from "../command.ts";
 import type { Terminal } from "../deps.ts";

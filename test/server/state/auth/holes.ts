@@ -41,7 +41,7 @@ export const holes: readonly Hole[] = [
   },
   {
     name: "watch-of-the-next-key",
-    file: "src/server/services/watch-permission.ts",
+    file: "src/server/services/watches/watch-permission.ts",
     from: `{ kind: "read", key, rangeEnd }`,
     to: `{ kind: "read", key, rangeEnd: "" }`,
     why: "With the permission for one key, a user watches a range that starts there.",

@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { must } from "../../../../raft/assert.ts";
 import { confChangesIn } from "../../../../raft/entry-list.ts";
-import { playOnStage } from "../../../server/member/lifecycle/timeline/branch-scene.ts";
+import { playOnStage } from "../../../server/member/timeline/branch-scene.ts";
 import { forceNewCluster, namesOf, orderVoters } from "../commands.ts";
 import type { Pod } from "../fleet.ts";
 import { converge, type Stage, writeAt } from "../stage.ts";

@@ -9,7 +9,7 @@ import { endOfTimeline, isLost } from "../../../../server/archive/lineage.ts";
 import { timelineIdOf } from "../../../../server/archive/objects.ts";
 import { type Overview, openTimelines, readOverview, type Tip } from "../../../../server/archive/overview.ts";
 import type { TimelinePoint } from "../../../../server/datadir/timeline/descent.ts";
-import type { Running } from "../../../../server/member/lifecycle/joining/presences.ts";
+import type { Running } from "../../../../server/lifecycle/joining/presences.ts";
 import { laterBranches } from "../../../../server/recovery/force/archived-writes.ts";
 import type { Source } from "../../../../server/recovery/source.ts";
 import { sourcesInArchive } from "../../../../server/recovery/survey.ts";

@@ -1,10 +1,5 @@
 /** What `quorate force-new-cluster` decides and says in a cluster with replicas. Pure. */
-import {
-  type Answers,
-  type MemberRecord,
-  NoReply,
-  type View,
-} from "../../../../server/member/lifecycle/joining/messages.ts";
+import { type Answers, type MemberRecord, NoReply, type View } from "../../../../server/lifecycle/joining/messages.ts";
 import {
   attendanceOf,
   isAt,
@@ -13,8 +8,8 @@ import {
   presencesIn,
   type Running,
   runningMembers,
-} from "../../../../server/member/lifecycle/joining/presences.ts";
-import { mistakeIn } from "../../../../server/member/lifecycle/sites/next-role-change.ts";
+} from "../../../../server/lifecycle/joining/presences.ts";
+import { mistakeIn } from "../../../../server/lifecycle/sites/next-role-change.ts";
 
 export const PARTITION_WARNING =
   "If the old site is only partitioned, it goes on serving its clients, and its writes and locks conflict with those of the new " +

@@ -2,7 +2,7 @@
 import type { AskOnce, Loss } from "../../../../platform/loss.ts";
 import { ConfigError } from "../../../../server/config/flag-values.ts";
 import { LEAST_RAISE } from "../../../../server/datadir/timeline/raised-revision.ts";
-import type { Channel } from "../../../../server/member/lifecycle/joining/channel.ts";
+import type { Channel } from "../../../../server/lifecycle/joining/channel.ts";
 import {
   type Answers,
   isPresence,
@@ -10,7 +10,7 @@ import {
   NoReply,
   type Presence,
   type View,
-} from "../../../../server/member/lifecycle/joining/messages.ts";
+} from "../../../../server/lifecycle/joining/messages.ts";
 import {
   answersText,
   hasMemberData,
@@ -21,7 +21,7 @@ import {
   type Running,
   runningMembers,
   withdrawnAdvice,
-} from "../../../../server/member/lifecycle/joining/presences.ts";
+} from "../../../../server/lifecycle/joining/presences.ts";
 import { KEEP_ARCHIVED } from "../../../../server/recovery/force/archived-writes.ts";
 import type { ForceOrder } from "../../../../server/recovery/force/force-new-cluster.ts";
 import {

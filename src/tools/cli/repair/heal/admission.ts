@@ -9,14 +9,14 @@ import {
   isOfSameCluster,
   recordIn,
   recordObjection,
-} from "../../../../server/member/lifecycle/decisions/which-cluster-heals.ts";
-import { withJoin } from "../../../../server/member/lifecycle/decisions/which-cluster-to-join.ts";
-import type { LoopDeps } from "../../../../server/member/lifecycle/host.ts";
-import type { Damaged } from "../../../../server/member/lifecycle/inspect.ts";
-import { JoinEndpoint } from "../../../../server/member/lifecycle/joining/endpoint.ts";
-import { isPresence } from "../../../../server/member/lifecycle/joining/messages.ts";
-import { type MemberList, NO_SURVEY, type Survey, Surveyor } from "../../../../server/member/lifecycle/survey.ts";
-import type { Waiting } from "../../../../server/member/lifecycle/waiting.ts";
+} from "../../../../server/lifecycle/decisions/which-cluster-heals.ts";
+import { withJoin } from "../../../../server/lifecycle/decisions/which-cluster-to-join.ts";
+import type { LoopDeps } from "../../../../server/lifecycle/host.ts";
+import type { Damaged } from "../../../../server/lifecycle/inspect.ts";
+import { JoinEndpoint } from "../../../../server/lifecycle/joining/endpoint.ts";
+import { isPresence } from "../../../../server/lifecycle/joining/messages.ts";
+import { type MemberList, NO_SURVEY, type Survey, Surveyor } from "../../../../server/lifecycle/survey.ts";
+import type { Waiting } from "../../../../server/lifecycle/waiting.ts";
 import { withLeader } from "./leader-check.ts";
 import { type HealOperator, votersIn } from "./operator.ts";
 

@@ -2,8 +2,8 @@
 import { messageOf } from "../../../../../storage/is-error.ts";
 import { hexId } from "../../../../api/ids.ts";
 import { ConfigError } from "../../../../server/config/flag-values.ts";
-import type { LoopDeps } from "../../../../server/member/lifecycle/host.ts";
-import type { Survey } from "../../../../server/member/lifecycle/survey.ts";
+import type { LoopDeps } from "../../../../server/lifecycle/host.ts";
+import type { Survey } from "../../../../server/lifecycle/survey.ts";
 import { rebuildState } from "../../../../server/recovery/heal/rebuild.ts";
 import { askAboutStore, type ChosenSource, type HealOperator } from "./operator.ts";
 

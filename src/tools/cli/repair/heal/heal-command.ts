@@ -16,22 +16,22 @@ import { hasMark, MARKS, supersededMark } from "../../../../server/datadir/files
 import { hasStore, logFilesIn } from "../../../../server/datadir/files/state-files.ts";
 import { type Inspected, inspectMember } from "../../../../server/datadir/inspection.ts";
 import { readOwnTimeline } from "../../../../server/datadir/timeline/own-timeline.ts";
-import { answerSurveys, enterState } from "../../../../server/member/lifecycle/answers.ts";
-import type { Action } from "../../../../server/member/lifecycle/decisions/actions.ts";
-import { assertInvariants } from "../../../../server/member/lifecycle/decisions/invariants.ts";
-import { withDamage } from "../../../../server/member/lifecycle/decisions/whether-to-heal.ts";
+import { answerSurveys, enterState } from "../../../../server/lifecycle/answers.ts";
+import type { Action } from "../../../../server/lifecycle/decisions/actions.ts";
+import { assertInvariants } from "../../../../server/lifecycle/decisions/invariants.ts";
+import { withDamage } from "../../../../server/lifecycle/decisions/whether-to-heal.ts";
 import {
   chooseCluster,
   DOCTOR_ADVICE,
   isOfSameCluster,
   recordObjection,
-} from "../../../../server/member/lifecycle/decisions/which-cluster-heals.ts";
-import { fromPeers } from "../../../../server/member/lifecycle/decisions/which-peer-heals.ts";
-import { Healing, type HealingDeps, type Outcome } from "../../../../server/member/lifecycle/healing.ts";
-import type { Host, LoopDeps } from "../../../../server/member/lifecycle/host.ts";
-import type { Damaged, Finding } from "../../../../server/member/lifecycle/inspect.ts";
-import type { JoinEndpoint } from "../../../../server/member/lifecycle/joining/endpoint.ts";
-import { OwnSource } from "../../../../server/member/lifecycle/own-source.ts";
+} from "../../../../server/lifecycle/decisions/which-cluster-heals.ts";
+import { fromPeers } from "../../../../server/lifecycle/decisions/which-peer-heals.ts";
+import { Healing, type HealingDeps, type Outcome } from "../../../../server/lifecycle/healing.ts";
+import type { Host, LoopDeps } from "../../../../server/lifecycle/host.ts";
+import type { Damaged, Finding } from "../../../../server/lifecycle/inspect.ts";
+import type { JoinEndpoint } from "../../../../server/lifecycle/joining/endpoint.ts";
+import { OwnSource } from "../../../../server/lifecycle/own-source.ts";
 import {
   conflictWith,
   type MemberList,
@@ -39,8 +39,8 @@ import {
   type Survey,
   Surveyor,
   urlsAtAllSites,
-} from "../../../../server/member/lifecycle/survey.ts";
-import { Waiting } from "../../../../server/member/lifecycle/waiting.ts";
+} from "../../../../server/lifecycle/survey.ts";
+import { Waiting } from "../../../../server/lifecycle/waiting.ts";
 import { isStrayBeside, isUsedRecoveryAheadOf } from "../../../../server/recovery/plan.ts";
 import { type Source as Description, sourceText } from "../../../../server/recovery/source.ts";
 import { sourceAt, sourceOnDisk } from "../../../../server/recovery/survey.ts";

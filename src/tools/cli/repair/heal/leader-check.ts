@@ -1,5 +1,5 @@
-import type { Host } from "../../../../server/member/lifecycle/host.ts";
-import { ASK_MS, type MemberList } from "../../../../server/member/lifecycle/survey.ts";
+import type { Host } from "../../../../server/lifecycle/host.ts";
+import { ASK_MS, type MemberList } from "../../../../server/lifecycle/survey.ts";
 import { PeerCallError } from "../../../../server/peer/transport.ts";
 
 /** etcd and all releases answer this request after a linearizable read, which needs a leader with a quorum. It needs no user. */

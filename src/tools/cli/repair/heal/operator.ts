@@ -1,6 +1,6 @@
 import type { AskOnce } from "../../../../platform/loss.ts";
 import type { Config } from "../../../../server/config/config.ts";
-import type { MemberList } from "../../../../server/member/lifecycle/survey.ts";
+import type { MemberList } from "../../../../server/lifecycle/survey.ts";
 import type { StateSource } from "../../../../server/recovery/heal/rebuild.ts";
 
 export const DISCARD_FLAG = "--discard-own-data";

@@ -5,8 +5,8 @@ import type { Config } from "../../../../server/config/config.ts";
 import { ConfigError } from "../../../../server/config/flag-values.ts";
 import type { Inspected } from "../../../../server/datadir/inspection.ts";
 import { timelineText } from "../../../../server/datadir/timeline/timeline-text.ts";
-import type { MemberList } from "../../../../server/member/lifecycle/survey.ts";
-import type { Report } from "../../../../server/member/lifecycle/timeline/report.ts";
+import type { MemberList } from "../../../../server/lifecycle/survey.ts";
+import type { Report } from "../../../../server/member/timeline/report.ts";
 import { DISCARD_FLAG } from "./operator.ts";
 
 export interface Replacement {

@@ -1,0 +1,145 @@
+/** Says what the disk of a member has. It only reads, and decide.ts says what follows from a finding. */
+import { AlarmType } from "../../../proto/generated/etcdserverpb.ts";
+import type { Disk } from "../../../storage/disk/disk.ts";
+import type { MemberRecord } from "../../../storage/stored-json.ts";
+import type { WalMetadata } from "../../../storage/wal/wal.ts";
+import type { Config } from "../config/config.ts";
+import { confStateOf } from "../datadir/etcd/adopted-cluster.ts";
+import { findEtcdData } from "../datadir/etcd/etcd-data.ts";
+import { isDamage } from "../datadir/files/damaged-data.ts";
+import { hasMark, MARKS } from "../datadir/files/markers.ts";
+import type { MemberData } from "../datadir/start/member-data.ts";
+import { membersAfter } from "../datadir/start/members-ahead.ts";
+import { findObstacle, type Obstacle } from "../datadir/start/obstacles.ts";
+import { tornEntry } from "../datadir/start/torn-force.ts";
+import { pendingRaise } from "../datadir/timeline/forced-raise.ts";
+import { hasWrites } from "../datadir/timeline/recovery.ts";
+import type { Timeline } from "../datadir/timeline/timeline-file.ts";
+import type { ArchiveFinding } from "./joining/messages.ts";
+
+/** What the data says about its member, as far as it can be read. */
+export interface Identity {
+  readonly ids?: WalMetadata | undefined;
+  readonly historyId?: string | undefined;
+  /** The timeline, if it supersedes others. */
+  readonly promotion?: Timeline | undefined;
+  readonly members?: readonly MemberRecord[];
+  /** The member has run, but its data is older than timeline ids. */
+  readonly isUnnamed?: boolean;
+}
+
+export interface Intact extends Identity {
+  readonly kind: "intact";
+  readonly ids: WalMetadata;
+  readonly members: readonly MemberRecord[];
+  readonly isOnlyVoter: boolean;
+  /** If a recovery has begun the timeline, and clients have written since: the peer URLs of the cluster that it has replaced. */
+  readonly replacedUrls?: readonly string[] | undefined;
+  /** The index of the last entry in the log, committed or not. */
+  readonly lastIndex: number;
+  /** The members and the removed members at the end of the log. */
+  readonly latestMembers: readonly MemberRecord[];
+  readonly removedIds: readonly bigint[];
+  /** The member has met the promoted replicas of its cluster. */
+  readonly isSuperseded: boolean;
+  /** The alarm CORRUPT names this member. */
+  readonly isNamedCorrupt: boolean;
+  /** A crash has interrupted the forcing of a cluster: during the write of its entries at this index, or before it raised the revision. */
+  readonly tornForceAt: number | undefined;
+  readonly isRaisePending: boolean;
+}
+
+export interface Damaged extends Identity {
+  readonly kind: "damaged";
+  readonly cause: string;
+  /** The number of directories `damaged-N`. */
+  readonly formerCopies: number;
+  /** A crash has interrupted the installation of a state, so some peer has sent one. */
+  readonly isInterrupted?: boolean;
+  /** A repair was tried. Some damage of a log needs no other member. */
+  readonly isTried: boolean;
+  /** The data may be intact, but waits to be replaced by that of a promoted cluster. `historyId` is that cluster's. */
+  readonly isFollowing?: boolean;
+}
+
+export type Finding =
+  /** Nothing is in the way of opening the data. `isMarked`: the member has noted damage or a loss during an earlier run. */
+  | (Identity & { readonly kind: "unopened"; readonly isMarked: boolean })
+  | (Identity & { readonly kind: "blocked"; readonly obstacle: Obstacle })
+  | Intact
+  | Damaged
+  /** `formerData` is set if files show that the member has run before. */
+  | (Identity & { readonly kind: "empty"; readonly formerData?: string | undefined })
+  /** The data of an etcd, which this member may adopt. */
+  | (Identity & { readonly kind: "etcd" })
+  /** Only an incarnation finds this. `wasRunning` is false if the removal happened before its start. */
+  | (Identity & { readonly kind: "removed"; readonly wasRunning: boolean });
+
+/** Whether the member must get data from its peers, or bootstrap a cluster. */
+export function needsData({ kind }: Finding): boolean {
+  return kind === "empty" || kind === "damaged" || kind === "removed";
+}
+
+/** Why an empty member keeps its cluster from being bootstrapped. It lets the initial members read and restore their archive. */
+export function objectionOfFormerData(config: Config, finding: Finding, archive?: ArchiveFinding): string | undefined {
+  const mayRestore = config.join !== undefined && config.archive?.restores === true && archive !== "empty";
+  return finding.kind === "empty" && !mayRestore ? finding.formerData : undefined;
+}
+
+/** Intact data stays open, so that it is read only once. */
+export interface Inspection {
+  readonly finding: Finding;
+  readonly data?: MemberData;
+}
+
+/** Looks at the files without opening the store or the log. */
+export async function inspect(disk: Disk, config: Config): Promise<Finding> {
+  try {
+    if (await isAdoptable(disk, config)) return { kind: "etcd" };
+    const obstacle = await findObstacle(disk, config);
+    if (obstacle !== undefined) return { kind: "blocked", obstacle };
+    const isMarked =
+      (await hasMark(disk, config, MARKS.lostEntries)) || (await hasMark(disk, config, MARKS.damagedLog));
+    return { kind: "unopened", isMarked };
+  } catch (error) {
+    return blockedByDamage(error);
+  }
+}
+
+async function isAdoptable(disk: Disk, config: Config): Promise<boolean> {
+  if (!config.adoptEtcd || (await hasMark(disk, config, MARKS.healing))) return false;
+  return (await findEtcdData(disk, config))?.database !== undefined;
+}
+
+/** Throws the error again if it says nothing about the data, as when the disk is full. */
+export function blockedByDamage(error: unknown): Finding & { readonly kind: "blocked" } {
+  if (!isDamage(error)) throw error;
+  return { kind: "blocked", obstacle: { kind: "damage", error } };
+}
+
+export function inspectOpenData(config: Config, data: MemberData): Inspection {
+  const recovery = data.timeline.history?.recovery;
+  const members = data.ahead.cluster.members();
+  const latest = membersAfter(data.machine.cluster, data.restored.entries, config.maxLearners);
+  const finding: Intact = {
+    kind: "intact",
+    ids: data.wal.metadata,
+    historyId: data.timeline.history?.id,
+    promotion: data.timeline.history?.supersedes && data.timeline.history,
+    members,
+    isOnlyVoter: confStateOf(members).voters.join() === String(data.memberId),
+    lastIndex: Math.max(data.wal.lastIndex, data.machine.appliedIndex),
+    replacedUrls: recovery && hasWrites(recovery, data.machine) ? recovery.peers : undefined,
+    latestMembers: latest.members(),
+    removedIds: latest.removed(),
+    isSuperseded: data.isSuperseded,
+    isNamedCorrupt: isNamedCorrupt(data),
+    tornForceAt: tornEntry(config, data)?.index,
+    isRaisePending: pendingRaise(data) !== undefined,
+  };
+  return { finding, data };
+}
+
+export function isNamedCorrupt({ machine, memberId }: Pick<MemberData, "machine" | "memberId">): boolean {
+  return machine.alarms.list(AlarmType.CORRUPT).some(({ memberID }) => memberID === memberId);
+}
