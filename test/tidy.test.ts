@@ -52,6 +52,7 @@ const LAYERS = [
   ["server/archive/", "server"],
   ["server/recovery/", "server"],
   ["server/member/", "server"],
+  ["server/lifecycle/", "server"],
   ["server/services/", "server"],
   ["server/client-port/", "server"],
   ["server/peer-access.ts", "server"],
@@ -110,10 +111,10 @@ describe("import rules (docs/architecture.md)", () => {
     expect(upwards.map(({ file, target }) => `${file} imports ${target}`)).toEqual([]);
   });
 
-  test("4: replication and member know the peers only as an interface; only main.ts imports a subcommand", () => {
+  test("4: replication, member and lifecycle know the peers only as an interface; only main.ts imports a subcommand", () => {
     expect(
       violations(
-        /^src\/server\/(replication|member)\//,
+        /^src\/server\/(replication|member|lifecycle)\//,
         /^(?!src\/server\/peer\/)|^src\/server\/peer\/(transport|question|timeline-claim)\.ts$/,
       ),
     ).toEqual([]);
@@ -133,6 +134,13 @@ describe("import rules (docs/architecture.md)", () => {
       ({ file, target }) => target.startsWith("src/server/services/") && !file.startsWith("src/server/services/"),
     );
     expect([...new Set(joined.map(({ file }) => file))]).toEqual(["src/server/client-port/client-port.ts"]);
+  });
+
+  test("5: the top of services/ has only the gRPC services, their list and their options", () => {
+    const list = "src/server/services/client-services.ts";
+    const top = files.filter((file) => dirname(file) === dirname(list));
+    const listed = importsOf(list).map(({ target }) => target);
+    expect(top.filter((file) => !listed.includes(file))).toEqual([list]);
   });
 
   test("6: no cycles, type-only and dynamic imports included; no barrels", () => {

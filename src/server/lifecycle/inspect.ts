@@ -1,5 +1,4 @@
 /** Says what the disk of a member has. It only reads, and decide.ts says what follows from a finding. */
-import { AlarmType } from "../../../proto/generated/etcdserverpb.ts";
 import type { Disk } from "../../../storage/disk/disk.ts";
 import type { MemberRecord } from "../../../storage/stored-json.ts";
 import type { WalMetadata } from "../../../storage/wal/wal.ts";
@@ -15,6 +14,7 @@ import { tornEntry } from "../datadir/start/torn-force.ts";
 import { pendingRaise } from "../datadir/timeline/forced-raise.ts";
 import { hasWrites } from "../datadir/timeline/recovery.ts";
 import type { Timeline } from "../datadir/timeline/timeline-file.ts";
+import { isNamedCorrupt } from "../member/upkeep/corruption-alarm.ts";
 import type { ArchiveFinding } from "./joining/messages.ts";
 
 /** What the data says about its member, as far as it can be read. */
@@ -138,8 +138,4 @@ export function inspectOpenData(config: Config, data: MemberData): Inspection {
     isRaisePending: pendingRaise(data) !== undefined,
   };
   return { finding, data };
-}
-
-export function isNamedCorrupt({ machine, memberId }: Pick<MemberData, "machine" | "memberId">): boolean {
-  return machine.alarms.list(AlarmType.CORRUPT).some(({ memberID }) => memberID === memberId);
 }

@@ -1,50 +1,15 @@
 /** What this process answers when a survey asks for its data (src/server/recovery/survey.ts). */
 
-import { AlarmType } from "../../../proto/generated/etcdserverpb.ts";
-import { hasSilentLeader } from "../../../raft/election.ts";
-import { lastTermOf } from "../../../raft/raft.ts";
-import { NONE } from "../../../raft/types.ts";
 import type { Disk } from "../../../storage/disk/disk.ts";
-import { DATA_LOST, SUPERSEDED } from "../../api/data-lost.ts";
-import { hexId } from "../../api/ids.ts";
 import type { Env } from "../../platform/env.ts";
 import type { Logger } from "../../platform/logging/log.ts";
 import type { StateName } from "../../platform/member-state.ts";
 import type { Config } from "../config/config.ts";
 import type { ArchivedEnd } from "../datadir/start/member-data.ts";
-import type { Timeline } from "../datadir/timeline/timeline-file.ts";
-import { CORRUPT_LACK, type Source } from "../recovery/source.ts";
-import { configuredMembers, listedMembers, sourceOnDisk, sourceTimeline } from "../recovery/survey.ts";
-import type { Replicator } from "../replication/replicator.ts";
-import { isNamedCorrupt } from "./inspect.ts";
+import type { Source } from "../recovery/source.ts";
+import { sourceOnDisk } from "../recovery/survey.ts";
 
 const WAITING_STATES: readonly StateName[] = ["waiting", "healing", "joining", "removed"];
-
-export function sourceOfRunning(replicator: Replicator, timeline: Timeline | undefined): Source {
-  const { config, machine, memberId, clusterId, raft, role, withdrawn } = replicator;
-  const own = { name: config.name, joins: config.join !== undefined };
-  const { currentRevision: revision } = machine.mvcc;
-  const [term, { lastIndex: index }] = [lastTermOf(raft), replicator.status()];
-  // No leader is elected in term 1, so such a member has only the bootstrap entries.
-  if (term <= 1 && revision <= 1) return { kind: "empty", ...own };
-  const lacks = isNamedCorrupt(replicator) ? [CORRUPT_LACK] : [];
-  return {
-    kind: withdrawn.aborted ? "withdrawn" : "running",
-    ...own,
-    extent: { revision, term, index, unapplied: Math.max(0, index - machine.appliedIndex), lacks },
-    clusterId: hexId(clusterId),
-    memberId: hexId(memberId),
-    timeline: sourceTimeline(timeline),
-    members: listedMembers(machine.cluster.members()),
-    hasLeader: !withdrawn.aborted && role.leader !== NONE && !hasSilentLeader(raft),
-    hasAlarm: machine.alarms.list(AlarmType.NONE).some(({ memberID }) => memberID === memberId),
-    hasAuth: machine.auth.isEnabled,
-    isSuperseded: withdrawn.reason?.message === SUPERSEDED.message,
-    missesMembers:
-      configuredMembers(config).length > machine.cluster.members().length + machine.cluster.removed().length,
-    hasLostFiles: withdrawn.reason?.message === DATA_LOST.message,
-  };
-}
 
 interface Deps {
   readonly config: Config;

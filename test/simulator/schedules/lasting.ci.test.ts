@@ -2,8 +2,8 @@
 import { expect, test, vi } from "vitest";
 import { must } from "../../../raft/assert.ts";
 import { PATIENT } from "../../../src/api/call-limits.ts";
-import { REACH } from "../../../src/server/lifecycle/sites/link-check.ts";
 import { STALLS } from "../../../src/server/member/cluster/resignation.ts";
+import { REACH } from "../../../src/server/member/readiness/reach.ts";
 import { ECHO } from "../../../src/server/member/readiness/service-questions.ts";
 import { type Host, type Hosts, INITIAL_MEMBERS, play } from "../../server/member/timeline/branch-scene.ts";
 import { type Stage, until } from "../joining/stage.ts";

@@ -12,11 +12,11 @@ import type { JoinConfig } from "../../config/join.ts";
 import type { ClusterKeeper } from "../../member/cluster/cluster-keeper.ts";
 import { isMember, repeatUntil } from "../../member/cluster/repetition.ts";
 import { becomeVoter } from "../../member/cluster/self-promotion.ts";
+import { isNamedCorrupt } from "../../member/upkeep/corruption-alarm.ts";
 import type { Part } from "../../replication/part.ts";
 import type { Replicator } from "../../replication/replicator.ts";
 import type { Follow, Retire } from "../decisions/actions.ts";
 import { afterMeeting } from "../decisions/follow-or-retire.ts";
-import { isNamedCorrupt } from "../inspect.ts";
 import { VoterChange } from "../sites/voter-change.ts";
 import { MAX_URLS } from "../survey.ts";
 import type { Channel } from "./channel.ts";
@@ -31,7 +31,7 @@ import {
   type Phase,
   type View,
 } from "./messages.ts";
-import { hasReplaced, hasUrls, isAt, isSameCluster, presencesIn, twinRefusal } from "./presences.ts";
+import { hasReplaced, hasUrls, isAt, isLeftBehind, isSameCluster, presencesIn, twinRefusal } from "./presences.ts";
 import { Shrinking } from "./shrinking.ts";
 
 /** The timeout of a call to a missing member, in election timeouts. */
@@ -145,7 +145,7 @@ export class Autopilot implements Part {
   async serve({ from, applies }: JoinRequest) {
     if (from !== undefined) {
       this.#shrinking?.heard(from);
-      this.#cluster.timeline.leftBehind.heard(from, this.view());
+      this.#cluster.timeline.leftBehind.heard(from.name, isLeftBehind(from, this.view()));
     }
     return applies && from ? await handleJoin(this.#context, this.#applicants, from) : {};
   }

@@ -178,3 +178,11 @@ export function attendanceOf(view: View, answers: Answers): Record<"running" | "
   }
   return attendance;
 }
+
+/** Whether the caller is a replica that still has the timeline from before a restore of the voters. */
+export function isLeftBehind(caller: Presence, own: View): boolean {
+  const { view } = caller;
+  if (view === undefined || !isReplica(caller) || view.leaderId !== undefined) return false;
+  // A promoted cluster still lists its replicas, and they follow it.
+  return !isSameCluster(view, own) && !own.records.some(({ id }) => id === view.memberId);
+}

@@ -1,47 +1,9 @@
 /** Replication needs only the links to the leader. So a firewall between replicas would first show when one of them has to win an election. */
-import { hexId } from "../../../api/ids.ts";
-import { list, parseAs, shape, text } from "../../../platform/json-shape.ts";
-import { echoes } from "../../member/readiness/service-questions.ts";
-import { ask, type Question, whyUnanswered } from "../../peer/question.ts";
+import { REACH } from "../../member/readiness/reach.ts";
+import { ask, whyUnanswered } from "../../peer/question.ts";
 import type { Replicator } from "../../replication/replicator.ts";
 import { idOf, type MemberRecord } from "../joining/messages.ts";
 import { labelOf } from "../joining/presences.ts";
-
-/** In election timeouts. An echo over a long link may take four, and so may the call that asks for it. */
-const QUESTION_TIMEOUT = 8;
-/** A call with a new TLS connection takes three round trips. */
-const CALL_ROUND_TRIPS = 4;
-
-export interface Reach {
-  /** Hexadecimal ids. */
-  readonly reached: readonly string[];
-}
-
-const isReach = shape<Reach>({ reached: list(text) });
-
-/** The body has the ids of the members to call, separated by commas. Quorate before 0.6 does not have this route. */
-export const REACH: Question<Reach> = {
-  method: "POST",
-  path: "/quorate/reach",
-  timeoutMs: (electionMs) => QUESTION_TIMEOUT * electionMs,
-  limits: { maxResponseBytes: 4_096 },
-  read: ({ body }) => parseAs(isReach, body),
-};
-
-/** Serves REACH. It makes calls, because the transport notices only after seconds that a link drops packets. */
-export async function testReach(replicator: Replicator, body: Buffer): Promise<Reach> {
-  const wanted = body.toString().split(",");
-  const tests = replicator.machine.cluster
-    .members()
-    .filter(({ id }) => id !== replicator.memberId && wanted.includes(hexId(id)))
-    .map(async ({ id }) => ((await echoes(replicator, id, echoTimeoutMs(replicator, id))) ? [hexId(id)] : []));
-  return { reached: (await Promise.all(tests)).flat() };
-}
-
-function echoTimeoutMs({ config, transport }: Replicator, id: bigint): number {
-  const roundTripMs = Math.min(transport.roundTripMs(id) ?? 0, config.electionMs);
-  return Math.max(config.electionMs, CALL_ROUND_TRIPS * roundTripMs);
-}
 
 /** Runs on the leader, whose own links the replication tests. Returns why these members cannot be the voters now. */
 export async function missingLinks(

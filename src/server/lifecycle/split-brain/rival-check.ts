@@ -2,12 +2,12 @@
 import { OTHER_CLUSTER } from "../../../api/data-lost.ts";
 import { hasWrites } from "../../datadir/timeline/recovery.ts";
 import type { ClusterKeeper } from "../../member/cluster/cluster-keeper.ts";
+import { sourceOfRunning } from "../../member/running-source.ts";
 import { standingsAt } from "../../recovery/standing.ts";
 import { type PeerAsker, sourceAt } from "../../recovery/survey.ts";
 import type { Replicator } from "../../replication/replicator.ts";
 import { type Own, replacementBy, strayingBeside, unlistedRivals } from "../decisions/whether-a-rival-serves.ts";
 import { isLeftToSiblings } from "../decisions/which-sibling-continues.ts";
-import { sourceOfRunning } from "../own-source.ts";
 import { ASK_MS, urlsAtAllSites } from "../survey.ts";
 import { standingOf } from "./siblings.ts";
 

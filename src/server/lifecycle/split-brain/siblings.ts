@@ -14,6 +14,7 @@ import type { Timeline } from "../../datadir/timeline/timeline-file.ts";
 import type { ClusterKeeper } from "../../member/cluster/cluster-keeper.ts";
 import { timely } from "../../member/cluster/repetition.ts";
 import type { SiblingWatch } from "../../member/member.ts";
+import { sourceOfRunning } from "../../member/running-source.ts";
 import type { PeerHttpAnswer } from "../../peer/transport.ts";
 import { type Answered, lists, type Meeting, type Standing, standingsAt } from "../../recovery/standing.ts";
 import type { Replicator } from "../../replication/replicator.ts";
@@ -22,7 +23,6 @@ import { afterMeetingSiblings, areSiblings } from "../decisions/which-sibling-co
 import type { LoopDeps } from "../host.ts";
 import type { Inspection } from "../inspect.ts";
 import { hasUrls } from "../joining/presences.ts";
-import { sourceOfRunning } from "../own-source.ts";
 import { ASK_MS, isFollowing, urlsAtAllSites } from "../survey.ts";
 
 type State = Pick<MemberData, "machine" | "memberId">;

@@ -1,11 +1,11 @@
 import { majority } from "../../../../raft/quorum.ts";
 import { hexId } from "../../../api/ids.ts";
 import { durationText } from "../../../platform/metrics/slow-steps.ts";
-import { REACH } from "../../lifecycle/sites/link-check.ts";
 import { answerIn, ask, type Question } from "../../peer/question.ts";
 import type { Leadership } from "../../replication/leadership.ts";
 import type { Replicator } from "../../replication/replicator.ts";
 import { TROUBLE_MEMORY } from "../../replication/stall-detector.ts";
+import { REACH } from "../readiness/reach.ts";
 import { type ServiceCheck, STUCK_AFTER } from "../readiness/service-check.ts";
 import { askAndAbort, echoes } from "../readiness/service-questions.ts";
 

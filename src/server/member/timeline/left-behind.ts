@@ -1,7 +1,5 @@
 import type { Env } from "../../../platform/env.ts";
 import { MAX_REPLICAS } from "../../config/join.ts";
-import type { Presence, View } from "../../lifecycle/joining/messages.ts";
-import { isReplica, isSameCluster } from "../../lifecycle/joining/presences.ts";
 
 /** In election timeouts. A replica calls the voters that it misses twice in each. */
 const FORGET_AFTER = 10;
@@ -21,21 +19,13 @@ export class LeftBehindReplicas {
     this.#forgetMs = FORGET_AFTER * electionMs;
   }
 
-  heard(caller: Presence, own: View): void {
-    this.#calledAt.delete(caller.name);
-    if (isLeftBehind(caller, own) && this.names().length < MAX_REPLICAS)
-      this.#calledAt.set(caller.name, this.#env.now());
+  heard(name: string, isLeftBehind: boolean): void {
+    this.#calledAt.delete(name);
+    if (isLeftBehind && this.names().length < MAX_REPLICAS) this.#calledAt.set(name, this.#env.now());
   }
 
   names(): string[] {
     for (const [name, at] of this.#calledAt) if (this.#env.now() > at + this.#forgetMs) this.#calledAt.delete(name);
     return [...this.#calledAt.keys()];
   }
-}
-
-function isLeftBehind(caller: Presence, own: View): boolean {
-  const { view } = caller;
-  if (view === undefined || !isReplica(caller) || view.leaderId !== undefined) return false;
-  // A promoted cluster still lists its replicas, and they follow it.
-  return !isSameCluster(view, own) && !own.records.some(({ id }) => id === view.memberId);
 }

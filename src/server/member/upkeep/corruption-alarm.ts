@@ -2,6 +2,7 @@ import { AlarmType } from "../../../../proto/generated/etcdserverpb.ts";
 import { NONE } from "../../../../raft/types.ts";
 import { hexId } from "../../../api/ids.ts";
 import type { Logger } from "../../../platform/logging/log.ts";
+import type { MemberData } from "../../datadir/start/member-data.ts";
 import type { Alarms } from "../../state/machine.ts";
 
 /**
@@ -70,4 +71,8 @@ export class CorruptionAlarm {
             "(quorate heal --endpoints CLIENT-URL, with the settings of each), then disarm the alarm",
     );
   }
+}
+
+export function isNamedCorrupt({ machine, memberId }: Pick<MemberData, "machine" | "memberId">): boolean {
+  return machine.alarms.list(AlarmType.CORRUPT).some(({ memberID }) => memberID === memberId);
 }
