@@ -228,6 +228,12 @@ describe("comments, names and files", () => {
     expect(files.flatMap((file) => code(file).join("").match(withoutResult) ?? [])).toEqual([]);
   });
 
+  test("a member with a fault is unfit, stalled, stuck or withdrawn (CONTRIBUTING.md, Glossary)", () => {
+    const otherWords = /absen(?:t|ce)|unready|trouble|not_?serving/i;
+    const ofServer = files.filter((file) => /^src\/(api|embed|server)\//.test(file));
+    expect(ofServer.filter((file) => otherWords.test([file, ...code(file)].join("\n")))).toEqual([]);
+  });
+
   test("only `ask` sends requests through the peer transport (CONTRIBUTING.md, Add a question)", () => {
     const senders = files.filter((file) => /transport\s*\??\.request\b/i.test(code(file).join("")));
     expect(senders).toEqual(["src/server/peer/question.ts"]);

@@ -16,7 +16,7 @@ export interface MemberState {
 
 /** A member that was isolated does so for a moment after its return. One that has withdrawn would never end the wait. */
 const sendsClientsAway = ({ server }: Member): boolean =>
-  (server.service.refusal ?? server.service.absence) !== undefined && !server.withdrawn.aborted;
+  (server.readiness.refusal ?? server.readiness.sendingAway) !== undefined && !server.withdrawn.aborted;
 
 /** Waits for the majority of a test cluster, unless the test has killed or isolated too many members. */
 export class Majority {

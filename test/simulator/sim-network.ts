@@ -636,7 +636,8 @@ export class Network {
     if (this.#deps.resolve === undefined || !station.peers.has(id)) return host;
     const { memberId, clusterId } = station.identity;
     for (const other of this.#stations.values()) {
-      if (other.identity.memberId !== id || other.identity.clusterId !== clusterId || other.callbacks.absence) continue;
+      if (other.identity.memberId !== id || other.identity.clusterId !== clusterId || other.callbacks.placeholderText)
+        continue;
       if (other.host === host) return host;
       if (other.peers.has(memberId) && this.#hostOf(other, memberId) === station.host) return other.host;
     }

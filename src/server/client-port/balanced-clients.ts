@@ -19,22 +19,22 @@ interface Options {
  * that it serves, the member moves clients only at the moment when it gets stuck, and only those that connect again at once.
  */
 export function moveBalancedClients(
-  { service, state }: Pick<Server, "service" | "state">,
+  { readiness, state }: Pick<Server, "readiness" | "state">,
   clients: Pick<ClientListener, "renewConnections">,
   { env, stopping, electionMs, requestTimeoutMs }: Options,
 ): void {
   let timer: Timer | undefined;
   const renew = (pauseMs: number, hasJustGotStuck = false): void => {
     timer?.cancel();
-    const { absence } = service;
-    if (!absence?.isStuck || stopping.aborted) return;
+    const { sendingAway } = readiness;
+    if (!sendingAway?.isStuck || stopping.aborted) return;
     const isBalanced = balancedIn({ state });
-    if (absence.hasServingPeer) clients.renewConnections(isBalanced);
+    if (sendingAway.hasServingPeer) clients.renewConnections(isBalanced);
     else if (hasJustGotStuck)
       clients.renewConnections((socket, first) => connectsAtOnce(first?.userAgent) && isBalanced(socket, first));
     timer = env.setTimer(() => renew(Math.min(2 * pauseMs, requestTimeoutMs)), pauseMs);
   };
-  service.onSendAway(() => renew(electionMs, true));
+  readiness.onSendAway(() => renew(electionMs, true));
   stopping.addEventListener("abort", () => timer?.cancel());
 }
 

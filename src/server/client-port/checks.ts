@@ -19,8 +19,8 @@ export function createHealthChecks(server: Server, observer: Observer) {
     mvcc.get("health", mvcc.currentRevision);
   };
   const linearizableRead: Check = async (limits) => {
-    const { whyUnready } = server.service;
-    if (whyUnready !== undefined) throw new Error(`etcdserver: ${whyUnready}`);
+    const { whyNotReady } = server.readiness;
+    if (whyNotReady !== undefined) throw new Error(`etcdserver: ${whyNotReady}`);
     await server.readBarrier(limits);
     await serializableRead(limits);
   };

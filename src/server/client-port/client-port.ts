@@ -12,7 +12,6 @@ import type { Server } from "../member/server.ts";
 import { clientServices } from "../services/client-services.ts";
 import { Accounting } from "../services/usage/accounting.ts";
 import { logSlowRequests } from "../services/usage/slow-requests.ts";
-import { absentRoutes, absentServices, meansReady } from "./absence.ts";
 import { balancedIn } from "./balanced-clients.ts";
 import type { ClientAddresses, ClientListener } from "./client-listener.ts";
 import { corsHeaders } from "./http-access.ts";
@@ -23,6 +22,7 @@ import { Gateway } from "./json/gateway.ts";
 import { createMetrics } from "./metrics/metrics.ts";
 import type { ReadMetrics } from "./metrics/process-metrics.ts";
 import { originCheck } from "./origin-check.ts";
+import { meansReady, placeholderRoutes, placeholderServices } from "./placeholder.ts";
 import { createRoutes, type OwnState, withState } from "./routes.ts";
 import { Http2Server, http2Defaults } from "./rpc/http2/http2-server.ts";
 import type { PlainHandler } from "./rpc/plain-http.ts";
@@ -98,15 +98,15 @@ export function clientServers(
     cors,
     publicFlags: config.publicFlags,
   });
-  const starting = absentRoutes(state);
+  const starting = placeholderRoutes(state);
   const plain: PlainHandler = (request, gone) =>
     (isStarting() && meansReady(request.target) ? starting : routes)(request, gone);
   return serversOf(config, handlers, plain, options, server);
 }
 
 /** Creates the servers of the client port for the time in which the member has no state to answer from. */
-export function absentClientServers(config: Config, options: ClientPortOptions): ClientAddresses[] {
-  return serversOf(config, absentServices(options.state), absentRoutes(options.state), options);
+export function placeholderClientServers(config: Config, options: ClientPortOptions): ClientAddresses[] {
+  return serversOf(config, placeholderServices(options.state), placeholderRoutes(options.state), options);
 }
 
 /** gRPC and plain HTTP have the same addresses, unless plain HTTP has its own. */

@@ -1,4 +1,4 @@
-import type { Condition, Trouble } from "../../api/condition.ts";
+import type { Condition, ReportedProblem } from "../../api/condition.ts";
 import { hexId } from "../../api/ids.ts";
 import type { ArchiveStatus } from "../archive/status.ts";
 import type { Server } from "../member/server.ts";
@@ -12,16 +12,16 @@ export function conditionOf({ name, reason }: Condition["state"], server: Server
   return {
     state,
     memberId: hexId(server.memberId),
-    errors: server.troubles(),
+    errors: server.problems(),
     archiveProblems: archiveProblemsOf(server.measure().archive),
-    hindrance: server.service.notServingReason,
-    stalledPeers: server.service.stalledPeers,
+    hindrance: server.readiness.stall,
+    stalledPeers: server.readiness.stalledPeers,
     movedTo: server.movedTo?.(),
   };
 }
 
 /** A text may quote the store, and differ in each attempt. As the label of a metric, it would begin a new series each time. */
-export function archiveProblemsOf(status: ArchiveStatus | undefined): Trouble[] {
+export function archiveProblemsOf(status: ArchiveStatus | undefined): ReportedProblem[] {
   return Array.from(status?.problems ?? [], ([kind, text]) => ({ kind, text: publicLine(text) }));
 }
 

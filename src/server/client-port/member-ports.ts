@@ -5,15 +5,15 @@ import type { ClientCounts } from "../member/cluster/reconnections.ts";
 import type { Server } from "../member/server.ts";
 import { moveBalancedClients } from "./balanced-clients.ts";
 import { type ClientListener, HANDSHAKE_TIMEOUT_MS, listenClient } from "./client-listener.ts";
-import { absentClientServers, type ClientPortOptions, clientServers, logReady } from "./client-port.ts";
-import { absentMetricsServers, metricsServers } from "./metrics-port.ts";
+import { type ClientPortOptions, clientServers, logReady, placeholderClientServers } from "./client-port.ts";
+import { metricsServers, placeholderMetricsServers } from "./metrics-port.ts";
 import { type Offer, WaitingRoom } from "./waiting-room.ts";
 
 /** A member whose cluster has a leader is usually ready this long after it has read its data. */
 const USUAL_START_MS = 1_000;
 const REPLAY_CHECK_MS = 50;
 /** For the answers that are being sent when the member takes over. */
-const ABSENT_GRACE_MS = 500;
+const PLACEHOLDER_GRACE_MS = 500;
 /** A round trip to a distant client. An idle client delays every stop by this time. */
 const SEND_ON_MS = 250;
 
@@ -49,11 +49,11 @@ export class MemberPorts {
 
   #offer(arrivedAt: number): Offer {
     const { env, state } = this.#options;
-    if (this.#isReady) return this.#replayed?.server.service.refusal === undefined ? "everything" : "own state";
+    if (this.#isReady) return this.#replayed?.server.readiness.refusal === undefined ? "everything" : "own state";
     if (this.#replayed === undefined) return state.reason === undefined ? "soon" : "nothing";
     if (state.name === "withdrawn") return "rescue";
     const { at, statusAt, server } = this.#replayed;
-    if (server.service.servesOwnState) return server.service.refusal === undefined ? "local reads" : "own state";
+    if (server.readiness.servesOwnState) return server.readiness.refusal === undefined ? "local reads" : "own state";
     // The first connections are those of clients that reconnect. Their calls would be slow to fail at a member that catches up.
     if (arrivedAt < at && state.name === "starting" && server.status().leader !== 0n) return "soon";
     return env.now() < statusAt ? "soon" : "status";
@@ -66,13 +66,13 @@ export class MemberPorts {
     const { env, logger, tls, auditLog, maxConnections } = options;
     const settings = { handshakeTimeoutMs: HANDSHAKE_TIMEOUT_MS, sharesPorts: config.sharesPorts };
     const common = { ...settings, env, logger, tls, auditLog, isReady: () => this.#isReady };
-    const clients = await listenClient(absentClientServers(config, options), {
+    const clients = await listenClient(placeholderClientServers(config, options), {
       ...common,
       maxConnections: maxConnections.clients,
       waitingRoom: this.#room,
     });
     try {
-      const servers = absentMetricsServers(config, options);
+      const servers = placeholderMetricsServers(config, options);
       const metrics = await listenClient(servers, { ...common, maxConnections: maxConnections.metrics });
       this.#listeners = { clients, metrics };
       return this.#listeners;
@@ -88,17 +88,17 @@ export class MemberPorts {
     const [config, options, room] = [this.#config, this.#options, this.#room];
     const { env, logger } = options;
     const statusAt = env.now() + USUAL_START_MS;
-    server.service.onRefusal(() => clients.renewConnections(() => true));
+    server.readiness.onRefusal(() => clients.renewConnections(() => true));
     const { electionMs } = config;
     moveBalancedClients(server, clients, { env, stopping, electionMs, requestTimeoutMs: requestTimeoutMs(config) });
     let isStarting = true;
     const isReady = () => !isStarting && !this.#isStopping;
-    const metricsReplaced = metrics.replace(metricsServers(config, server, isReady, options), ABSENT_GRACE_MS);
+    const metricsReplaced = metrics.replace(metricsServers(config, server, isReady, options), PLACEHOLDER_GRACE_MS);
     for (const address of metrics.addresses.flat()) logger.info({ address: formatAddress(address) }, "serving metrics");
     let clientsReplaced: Promise<void> | undefined;
     const takeOver = (): void => {
       const stage = { stopping, isStarting: () => isStarting };
-      clientsReplaced ??= clients.replace(clientServers(config, server, stage, options), ABSENT_GRACE_MS);
+      clientsReplaced ??= clients.replace(clientServers(config, server, stage, options), PLACEHOLDER_GRACE_MS);
       this.#replayed ??= { at: env.now(), statusAt, server };
     };
     const checkReplay = (): void => {
@@ -127,8 +127,8 @@ export class MemberPorts {
     this.#isReady = false;
     this.#replayed = undefined;
     await Promise.all([
-      this.#listeners?.clients.replace(absentClientServers(config, options), graceMs),
-      this.#listeners?.metrics.replace(absentMetricsServers(config, options), graceMs),
+      this.#listeners?.clients.replace(placeholderClientServers(config, options), graceMs),
+      this.#listeners?.metrics.replace(placeholderMetricsServers(config, options), graceMs),
     ]);
   }
 

@@ -1,11 +1,11 @@
 import { type Config, requestTimeoutMs } from "../config/config.ts";
 import type { Server } from "../member/server.ts";
-import { absentRoutes, meansReady, withoutKeepAlive } from "./absence.ts";
 import type { ClientAddresses } from "./client-listener.ts";
 import type { ClientPortOptions } from "./client-port.ts";
 import { createHttpServer, httpDefaults } from "./http-server.ts";
 import { createMetrics } from "./metrics/metrics.ts";
 import { originCheck } from "./origin-check.ts";
+import { meansReady, placeholderRoutes, withoutKeepAlive } from "./placeholder.ts";
 import { movedTo } from "./request-target.ts";
 import { createRoutes, withState } from "./routes.ts";
 import { Http2Server, http2Defaults } from "./rpc/http2/http2-server.ts";
@@ -45,17 +45,17 @@ export function metricsServers(
     // A failed check tells more than the reason.
     const answer = await all(request, gone);
     const isPremature = answer.status === 200 && meansReady(request.target) && !isReady();
-    return isPremature ? await absentRoutes(state)(request, gone) : answer;
+    return isPremature ? await placeholderRoutes(state)(request, gone) : answer;
   };
   return serversOf(config, plain, options, server);
 }
 
 /** Answers on the same addresses between the incarnations of the member. */
-export function absentMetricsServers(config: Config, options: ClientPortOptions): ClientAddresses[] {
+export function placeholderMetricsServers(config: Config, options: ClientPortOptions): ClientAddresses[] {
   if (config.listenMetricsUrls.length === 0) return [];
-  const absent = absentRoutes(options.state);
+  const placeholder = placeholderRoutes(options.state);
   const plain: PlainHandler = async (request, gone) =>
-    SERVED.test(request.target) ? await absent(request, gone) : textAnswer(404, "404 page not found\n");
+    SERVED.test(request.target) ? await placeholder(request, gone) : textAnswer(404, "404 page not found\n");
   return withoutKeepAlive(serversOf(config, plain, options));
 }
 

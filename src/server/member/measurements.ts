@@ -25,7 +25,7 @@ export function measure(
   const { machine, backend, wal, proposals } = replicator;
   return {
     isLeader: replicator.isLeader,
-    isFitToLead: replicator.stalls.isFit,
+    isFitToLead: replicator.fitness.isFit,
     leaderPriority: replicator.config.leaderPriority,
     raft: replicator.status(),
     pendingProposals: proposals.waitingCount,

@@ -21,7 +21,7 @@ import type { Rescue } from "./repair/rescue.ts";
 import type { Scrubber } from "./repair/scrubber.ts";
 import type { RestartCheck } from "./restart-check.ts";
 import type { Server } from "./server.ts";
-import { statusOf, troublesOf } from "./status.ts";
+import { problemsOf, statusOf } from "./status.ts";
 import type { Upkeep } from "./upkeep/upkeep.ts";
 import type { Watches } from "./watches.ts";
 
@@ -66,7 +66,7 @@ export function createServer(parts: MemberParts, onHeader?: () => void): Server 
   const propose: Server["propose"] = (command, limits) => promised((waiter) => writes.submit(command, limits, waiter));
   const versions: Server["versions"] = () => versionsOf(machine.cluster, config.etcdVersion);
   const readBarrier: Server["readBarrier"] = (limits) => {
-    const { refusal } = cluster.service;
+    const { refusal } = cluster.readiness;
     return refusal === undefined ? reads.barrier(limits) : Promise.reject(refusal);
   };
   const lowestReported = () => cluster.version.lowestReported();
@@ -116,11 +116,11 @@ export function createServer(parts: MemberParts, onHeader?: () => void): Server 
       return listed === undefined || urls.some((url) => listed.includes(url)) ? undefined : urls;
     },
     settings: parts.settings,
-    replicaLagMs: () => cluster.service.replicaLagMs,
-    service: cluster.service,
+    replicaLagMs: () => cluster.readiness.replicaLagMs,
+    readiness: cluster.readiness,
     withdrawn: replicator.withdrawn,
     status: () => statusOf(replicator, upkeep, cluster.resignation),
-    troubles: () => troublesOf(upkeep, cluster.resignation),
+    problems: () => problemsOf(upkeep, cluster.resignation),
     measure: () => measure(replicator, watches, upkeep, cluster.timeline, parts.archiver),
     onLeaderChange: (callback) => roles.add(callback),
   };

@@ -35,7 +35,7 @@ import type { Passwords } from "./auth/passwords.ts";
 import { RootSetup } from "./auth/root-setup.ts";
 import { ClusterKeeper } from "./cluster/cluster-keeper.ts";
 import { type ClientCounts, Reconnections } from "./cluster/reconnections.ts";
-import { stallsText } from "./cluster/resignation.ts";
+import { diskDelayText } from "./cluster/resignation.ts";
 import { promoteIfMarked } from "./cluster/self-promotion.ts";
 import { SettingsCheck } from "./cluster/settings-check.ts";
 import { versionsOf } from "./cluster/versions.ts";
@@ -187,7 +187,7 @@ function createParts(
   });
   const watches = new Watches({ env, scope: replicator.scope, mvcc: machine.mvcc, limits: limitsOfWatches, onFatal });
   const peers = new KnownPeers(replicator);
-  const leases = new LeaseKeeper(replicator, clock, (): boolean => cluster.service.whyUnready !== undefined);
+  const leases = new LeaseKeeper(replicator, clock, (): boolean => cluster.readiness.whyNotReady !== undefined);
   const upkeep: Upkeep = new Upkeep(replicator, {
     clock,
     heapBytes,
@@ -206,7 +206,9 @@ function createParts(
   const scrubber = new Scrubber(replicator, { ...deps, wal: data.wal, fetchRows: copies.fetchRows });
   const restart = new RestartCheck(replicator, deps);
   const isServing = (): boolean =>
-    !cluster.departure.isLeaving && cluster.service.refusal === undefined && cluster.service.absence === undefined;
+    !cluster.departure.isLeaving &&
+    cluster.readiness.refusal === undefined &&
+    cluster.readiness.sendingAway === undefined;
   const settings = new SettingsCheck(replicator, peers, deps.sharedSettings ?? (() => sharedSettings(config)));
   const isWaiting = (id: bigint): boolean => replicator.proposals.isWaiting(id);
   const audit = deps.auditLog && new AuditTrail({ output: deps.auditLog, cluster: machine.cluster, isWaiting });
@@ -275,7 +277,7 @@ function run(parts: MemberParts, autopilot: Autopilot | undefined, deps: MemberD
     cluster.timeline,
     cluster.timeline.branches,
     cluster.timeline.firstElection,
-    cluster.service,
+    cluster.readiness,
     cluster,
     cluster.priorities,
     roles,
@@ -298,7 +300,7 @@ function run(parts: MemberParts, autopilot: Autopilot | undefined, deps: MemberD
   // If the member stops before it is ready, only callers that await `ready` get the error.
   ready.then(
     () => {
-      cluster.service.ready();
+      cluster.readiness.ready();
       cluster.priorities.ready();
       logMissingProtections(replicator);
       promoteIfMarked(replicator, cluster, disk).catch(onFatal);
@@ -422,8 +424,8 @@ function routesOf(
     hashKv: (revision, isFresh) => upkeep.hashes.ask(revision, isFresh),
     timeline: (question) => cluster.timeline.answer(question),
     standing: (request) => cluster.priorities.standings.answer(request),
-    service: cluster.service,
-    stalls: () => stallsText(replicator),
+    readiness: cluster.readiness,
+    diskDelay: () => diskDelayText(replicator),
     capacity: () => upkeep.disk.answer(),
     receivedFiles: () => replicator.snapshotReceiver.receivedFiles,
     position: () => positionOf(replicator.machine),

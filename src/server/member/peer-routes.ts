@@ -25,15 +25,15 @@ import { VERSION } from "./cluster/cluster-version.ts";
 import { PROMOTION, promotionFailure } from "./cluster/membership.ts";
 import { STANDING, type Standing } from "./cluster/priorities/standing.ts";
 import { HANDSHAKES, type Reconnections } from "./cluster/reconnections.ts";
-import { STALLS } from "./cluster/resignation.ts";
+import { DISK_DELAY } from "./cluster/resignation.ts";
 import type { SettingsCheck } from "./cluster/settings-check.ts";
 import { type Versions, versionsJson } from "./cluster/versions.ts";
 import { RENEWAL, RENEWALS, TIME_TO_LIVE } from "./leases/lease-questions.ts";
 import type { LeaseRequests } from "./leases/lease-requests.ts";
 import { decodeBatch, encodeBatch } from "./leases/renewal-batch.ts";
 import { REACH } from "./readiness/reach.ts";
-import type { ServiceCheck } from "./readiness/service-check.ts";
-import { ECHO, SERVICE } from "./readiness/service-questions.ts";
+import type { ReadinessCheck } from "./readiness/readiness-check.ts";
+import { ECHO, SERVES } from "./readiness/readiness-questions.ts";
 import { type Donation, HEAL_PATH } from "./repair/donor.ts";
 import { TIMELINE } from "./timeline/report.ts";
 import { HASH } from "./upkeep/corruption-check.ts";
@@ -55,8 +55,8 @@ export interface PeerRouteDeps {
   readonly position: () => Position;
   readonly timeline: (question: Buffer) => Promise<PeerHttpAnswer>;
   readonly standing: (request: Buffer) => Standing | undefined;
-  readonly service: Pick<ServiceCheck, "answer" | "testReach">;
-  readonly stalls: () => string;
+  readonly readiness: Pick<ReadinessCheck, "answer" | "testReach">;
+  readonly diskDelay: () => string;
   readonly capacity: () => Promise<CapacityAnswer>;
   readonly receivedFiles: () => readonly ReceivedFile[];
   readonly donate: (to: bigint, neededIndex?: number) => Promise<Donation>;
@@ -137,12 +137,12 @@ function quorateRoutes(deps: PeerRouteDeps): Route[] {
     serve(RENEWALS, ({ body, headers }) => leaseAnswer(renewalsAnswer(deps, body, headers))),
     serve(TIMELINE, ({ body }) => deps.timeline(body)),
     serve(STANDING, ({ body }) => standingAnswer(deps.standing(body))),
-    serve(STALLS, () => text(200, deps.stalls())),
+    serve(DISK_DELAY, () => text(200, deps.diskDelay())),
     serveJson(CAPACITY, () => deps.capacity()),
     serveJson(SETTINGS, () => deps.settings.answer()),
     serveJson(HANDSHAKES, () => deps.reconnections.answer()),
-    serveJson(SERVICE, () => deps.service.answer()),
-    serve(REACH, async ({ body }) => json(JSON.stringify(await deps.service.testReach(body)))),
+    serveJson(SERVES, () => deps.readiness.answer()),
+    serve(REACH, async ({ body }) => json(JSON.stringify(await deps.readiness.testReach(body)))),
     serve(ECHO, ({ body }) => ({ status: 200, contentType: "application/octet-stream", body })),
     serve(SNAPSHOT_FORMAT, () => formatAnswer(deps.receivedFiles())),
     get(HEAL_PATH, ({ path }) => healAnswer(deps, path)),

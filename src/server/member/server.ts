@@ -3,7 +3,7 @@ import type { SoftState } from "../../../raft/types.ts";
 import type { KeyVersion } from "../../../storage/mvcc/mvcc.ts";
 import type { CallLimits } from "../../api/call-limits.ts";
 import type { Credentials, Origin } from "../../api/caller.ts";
-import type { ErrorKind, Trouble } from "../../api/condition.ts";
+import type { ErrorKind, ReportedProblem } from "../../api/condition.ts";
 import type { Waiter } from "../../api/waiter.ts";
 import type { Meter, Sliced } from "../../platform/scheduling/meter.ts";
 import type { Obstacle } from "../datadir/start/next-start.ts";
@@ -18,7 +18,7 @@ import type { SettingsCheck } from "./cluster/settings-check.ts";
 import type { Versions } from "./cluster/versions.ts";
 import type { LeaseTime } from "./leases/lease-requests.ts";
 import type { Measurements } from "./measurements.ts";
-import type { ServiceCheck } from "./readiness/service-check.ts";
+import type { ReadinessCheck } from "./readiness/readiness-check.ts";
 import type { MemberStatus } from "./status.ts";
 import type { KvHash } from "./upkeep/kv-hashes.ts";
 
@@ -129,18 +129,24 @@ export interface Server {
   movedTo?(): readonly string[] | undefined;
   readonly settings?: Pick<SettingsCheck, "own" | "peers" | "heals" | "hasReplicaFlag"> | undefined;
 
-  /** Whether this member can do the work of its clients. */
-  readonly service: Readonly<
+  /** Whether this member is stalled or stuck, and which calls it refuses. */
+  readonly readiness: Readonly<
     Pick<
-      ServiceCheck,
-      "notServingReason" | "whyUnready" | "stalledPeers" | "refusal" | "onRefusal" | "servesOwnState"
-    > &
-      Pick<ServiceCheck, "absence" | "onSendAway">
+      ReadinessCheck,
+      | "stall"
+      | "whyNotReady"
+      | "stalledPeers"
+      | "refusal"
+      | "onRefusal"
+      | "servesOwnState"
+      | "sendingAway"
+      | "onSendAway"
+    >
   >;
 
   status(): MemberStatus;
   /** Why this member runs, but cannot do all of its work. */
-  troubles(): readonly Trouble<ErrorKind>[];
+  problems(): readonly ReportedProblem<ErrorKind>[];
   /** See `ReadProbe.lagMs`. Undefined for other roles than the replica. */
   replicaLagMs(): number | undefined;
   /** The current values of the gauges among the metrics. */

@@ -1,4 +1,4 @@
-import type { ErrorKind, Trouble } from "../../api/condition.ts";
+import type { ErrorKind, ReportedProblem } from "../../api/condition.ts";
 import { errors } from "../../api/errors.ts";
 import type { Replicator } from "../replication/replicator.ts";
 import type { Resignation } from "./cluster/resignation.ts";
@@ -33,14 +33,17 @@ export function statusOf(replicator: Replicator, upkeep: Upkeep, resignation: Re
     errors: [
       ...(replicator.withdrawn.aborted ? [replicator.withdrawn.reason.message] : []),
       ...(leader === 0n ? [errors.noLeader.message] : []),
-      ...troublesOf(upkeep, resignation).map(({ text }) => `etcdserver: ${text}`),
+      ...problemsOf(upkeep, resignation).map(({ text }) => `etcdserver: ${text}`),
     ],
   };
 }
 
-export function troublesOf({ quota: { memoryShortage } }: Upkeep, { reason }: Resignation): Trouble<ErrorKind>[] {
-  const troubles: Trouble<ErrorKind>[] = [];
-  if (memoryShortage !== undefined) troubles.push({ kind: "out-of-memory", text: memoryShortage });
-  if (reason !== undefined) troubles.push({ kind: "resigned", text: reason });
-  return troubles;
+export function problemsOf(
+  { quota: { memoryShortage } }: Upkeep,
+  { reason }: Resignation,
+): ReportedProblem<ErrorKind>[] {
+  const problems: ReportedProblem<ErrorKind>[] = [];
+  if (memoryShortage !== undefined) problems.push({ kind: "out-of-memory", text: memoryShortage });
+  if (reason !== undefined) problems.push({ kind: "resigned", text: reason });
+  return problems;
 }

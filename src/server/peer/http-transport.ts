@@ -88,7 +88,7 @@ class HttpPeerTransport implements PeerTransport {
     const router = new PeerRouter({
       ...this.#context,
       hooks: {
-        absence: this.#callbacks.absence,
+        placeholderText: this.#callbacks.placeholderText,
         isRemoved: (id) => this.#callbacks.isRemoved(id),
         isPeer: (id) => this.#peers.has(id),
         acceptStream: (from, type, response) => this.#peers.get(from)?.acceptStream(type, response),

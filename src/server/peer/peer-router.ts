@@ -17,7 +17,7 @@ import { claimHeaders, refusesRequest, TIMELINE_MISMATCH } from "./timeline-clai
 import { type PeerCallbacks, type PeerHttpAnswer, type PeerHttpHandler, SnapshotRefusedError } from "./transport.ts";
 
 export interface RouterHooks
-  extends Pick<PeerCallbacks, "isRemoved" | "onMessage" | "onSnapshot" | "handle" | "absence"> {
+  extends Pick<PeerCallbacks, "isRemoved" | "onMessage" | "onSnapshot" | "handle" | "placeholderText"> {
   isPeer(id: NodeId): boolean;
   /** The response's headers were sent and announce a chunked body. The callee owns the response from now on. */
   acceptStream(from: NodeId, type: StreamType, response: ServerResponse): void;
@@ -147,7 +147,7 @@ export class PeerRouter extends RequestRouter {
 
   /** The member heals or joins, and takes no part in Raft. */
   get refusesStreams(): boolean {
-    return this.#options.hooks.absence !== undefined;
+    return this.#options.hooks.placeholderText !== undefined;
   }
 
   protected override serve(request: IncomingMessage, path: string, response: ServerResponse): Reply | Promise<Reply> {
@@ -192,7 +192,7 @@ export class PeerRouter extends RequestRouter {
     const from = parseId(id);
     if (from === undefined) return refusal(404, "invalid from");
     if (hooks.isRemoved(from)) return refusal(410, "");
-    if (hooks.absence !== undefined) return unavailable(hooks.absence);
+    if (hooks.placeholderText !== undefined) return unavailable(hooks.placeholderText);
     if (!hooks.isPeer(from)) {
       this.#addRemote(from, request);
       return refusal(404, "error sender not found");
@@ -233,7 +233,7 @@ export class PeerRouter extends RequestRouter {
     const body = await this.bodies.receive(request, limits.messageBytes);
     if (!Buffer.isBuffer(body)) return body;
     // After the body, so that the connection stays open.
-    if (hooks.absence !== undefined) return unavailable(hooks.absence);
+    if (hooks.placeholderText !== undefined) return unavailable(hooks.placeholderText);
     let message: Message;
     try {
       message = decodeMessage(body);

@@ -115,8 +115,8 @@ export interface PeerCallbacks {
   /** Whether the member with this id was removed from the cluster. Called for each sender. */
   isRemoved(id: NodeId): boolean;
   handle: PeerHttpHandler;
-  /** Why this member takes no part in Raft. Messages and streams are refused with it, so that peers count the member as inactive. */
-  readonly absence?: string | undefined;
+  /** The state of a member that has no open data. Messages and streams are refused with it, so that peers count the member as inactive. */
+  readonly placeholderText?: string | undefined;
 }
 
 /** Counted since the peer was added. */

@@ -33,6 +33,7 @@ import { ROOT } from "../state/auth/auth-state.ts";
 import type { Command } from "../state/command.ts";
 import type { Applied, StateMachine } from "../state/machine.ts";
 import { Disputes } from "./disputes.ts";
+import { Fitness } from "./fitness.ts";
 import { LatencyWarnings } from "./latency-warnings.ts";
 import { isAnnouncement } from "./lost-disk-check.ts";
 import { Node } from "./node.ts";
@@ -43,7 +44,6 @@ import { Scope } from "./scope.ts";
 import { LogCutter } from "./snapshots/log-cutter.ts";
 import { SnapshotReceiver } from "./snapshots/snapshot-receiver.ts";
 import { SnapshotSender } from "./snapshots/snapshot-sender.ts";
-import { StallDetector } from "./stall-detector.ts";
 import { V2Writes } from "./v2-copies.ts";
 
 export interface ReplicatorDeps {
@@ -89,7 +89,7 @@ export class Replicator {
   readonly reads: Reads;
   readonly observer: Observer;
   readonly disputes: Disputes;
-  readonly stalls: StallDetector;
+  readonly fitness: Fitness;
   /** Queues an input for Raft's next turn. */
   readonly enqueue: Node["enqueue"];
   readonly snapshotReceiver: SnapshotReceiver;
@@ -130,7 +130,7 @@ export class Replicator {
     this.scope = new Scope(env);
     this.log = log;
     this.#warnings = new LatencyWarnings(env, log, config, observer);
-    this.stalls = new StallDetector(env, config);
+    this.fitness = new Fitness(env, config);
     this.memberId = memberId;
     this.clusterId = data.clusterId;
     this.machine = machine;
@@ -366,8 +366,8 @@ export class Replicator {
     if (this.isLeader) this.#warnings.heartbeatSent(lateMs, this.memberId, this.machine.cluster.members());
     this.#reportLostEntries();
     this.disputes.tick();
-    this.stalls.sample(lateMs, writingSince);
-    this.enqueue({ kind: "fitness", isFit: this.stalls.isFit });
+    this.fitness.sample(lateMs, writingSince);
+    this.enqueue({ kind: "fitness", isFit: this.fitness.isFit });
     for (const part of this.#parts) part.ticked?.();
   }
 

@@ -20,7 +20,7 @@ import {
 import { archiveProblems } from "./rules/archive.ts";
 import { dominantClient } from "./rules/clients.ts";
 import { scaledDown } from "./rules/kubernetes.ts";
-import { movedMembers, notServing } from "./rules/lifecycle.ts";
+import { lifecycleStates, movedMembers } from "./rules/lifecycle.ts";
 import { frequentElections, slowMembers, waitingForCore } from "./rules/pace.ts";
 import { peerFaults } from "./rules/peer-faults.ts";
 import { isStalled, missingProgress } from "./rules/progress.ts";
@@ -82,7 +82,7 @@ function applyRules(evidence: Evidence): Problem[] {
   const works = stopped.length === 0 && evidence.hasLeader;
   const rules = [
     ...[corrupt, space, replicaAlarms, differentClusters, refusedLogin, nothingChecked],
-    ...[scaledDown, badEndpoints, notServing, movedMembers, superseded],
+    ...[scaledDown, badEndpoints, lifecycleStates, movedMembers, superseded],
     ...(works ? [membersDown, neverStarted, replicasDown, staleReplicas] : []),
     ...(works && !slow.some(({ kind }) => kind === "slow-disk" || kind === "full-disk")
       ? [disconnected, dominantClient]

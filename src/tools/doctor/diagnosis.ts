@@ -78,6 +78,6 @@ export interface MemberHealth extends RoleFigures {
 
 /** Returns the lifecycle state to show beside `state`. A member keeps the state "serving" even when it cannot serve. */
 export function shownLifecycle({ state, stateSeverity, lifecycleState }: MemberHealth): StateName | undefined {
-  const hasTrouble = stateSeverity === "warning" || stateSeverity === "critical";
-  return lifecycleState === state || (lifecycleState === "serving" && hasTrouble) ? undefined : lifecycleState;
+  const hasProblem = stateSeverity === "warning" || stateSeverity === "critical";
+  return lifecycleState === state || (lifecycleState === "serving" && hasProblem) ? undefined : lifecycleState;
 }

@@ -146,7 +146,7 @@ async function lookAtMember(session: Session, target: Target, timeoutMs: number)
   }
   const text = withoutTlsCause(error.message).replace(/^No connection established\. Last error: /, "");
   const known = error.code === "DeadlineExceeded" ? "timeout" : failureKindIn(text);
-  const state = await absentState(session, look, text, timeoutMs);
+  const state = await placeholderState(session, look, text, timeoutMs);
   if (state !== undefined) {
     const kind = isWaiting(state) ? "waiting" : "starting";
     return { ...look, failure: { kind, text: stateText(state), state } };
@@ -162,7 +162,7 @@ async function lookAtMember(session: Session, target: Target, timeoutMs: number)
 }
 
 /** Returns the state of a process that answers, but cannot serve. `refusal` is its answer to a gRPC call. */
-async function absentState(
+async function placeholderState(
   session: Session,
   look: Look,
   refusal: string,
@@ -211,10 +211,10 @@ export async function readMetrics(
     if (metrics.get("quorate_build_info") === undefined) return { metrics };
     return { metrics, condition: await readJson(session, url, CONDITION_PATH, isCondition, timeoutMs) };
   } catch (error) {
-    const isAbsent = error instanceof NoMetricsError && error.status === 503;
+    const isPlaceholder = error instanceof NoMetricsError && error.status === 503;
     return {
       whyNoMetrics: messageOf(error),
-      condition: isAbsent ? await readJson(session, url, CONDITION_PATH, isCondition, timeoutMs) : undefined,
+      condition: isPlaceholder ? await readJson(session, url, CONDITION_PATH, isCondition, timeoutMs) : undefined,
     };
   }
 }

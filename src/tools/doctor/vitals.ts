@@ -1,11 +1,5 @@
 import type { StatusResponse } from "../../../proto/generated/etcdserverpb.ts";
-import {
-  type Condition,
-  ERROR_KINDS,
-  type ErrorKind,
-  type NotServingReason,
-  type Trouble,
-} from "../../api/condition.ts";
+import { type Condition, ERROR_KINDS, type ErrorKind, type ReportedProblem, type Stall } from "../../api/condition.ts";
 import { hexId } from "../../api/ids.ts";
 import type { StateName } from "../../platform/member-state.ts";
 import type { ArchiveStatus } from "../../server/archive/status.ts";
@@ -36,13 +30,13 @@ export interface Vitals {
   readonly version: string;
   readonly alarms: readonly Alarm[];
   /** Those of the status, apart from alarms, the state and a missing leader. */
-  readonly errors: readonly Trouble<ErrorKind | "other">[];
+  readonly errors: readonly ReportedProblem<ErrorKind | "other">[];
   /** The data directory is gone, and the member has withdrawn from the cluster. */
   readonly hasLostData?: boolean;
   /** etcd tells none, and earlier releases only some. */
   readonly state?: StateName | undefined;
   /** The member's own verdict. etcd and releases before 0.6.0 tell neither this nor `stalledPeers`. */
-  readonly hindrance?: NotServingReason | undefined;
+  readonly hindrance?: Stall | undefined;
   readonly stalledPeers?: readonly string[] | undefined;
   readonly movedTo?: Condition["movedTo"];
   /** The member knows a leader, but has not completed a linearizable read. */

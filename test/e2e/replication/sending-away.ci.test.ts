@@ -16,7 +16,7 @@ const SENDS_AWAY = "sends its clients to the other members";
 const get = ({ endpoint }: MemberProcess, path: string) => fetch(`http://${endpoint}${path}`);
 const post = ({ endpoint }: MemberProcess, path: string, body: object) =>
   fetch(`http://${endpoint}/v3/${path}`, { method: "POST", body: JSON.stringify(body) });
-const notServingReasonOf = async (member: MemberProcess) =>
+const stallOf = async (member: MemberProcess) =>
   ((await (await get(member, "/metrics/condition")).json()) as { hindrance?: { cause: string } }).hindrance;
 
 /** Opens a connection of HTTP/1, whose client has dialed `host`, and claims to be one that connects again at once. */
@@ -142,7 +142,7 @@ describe("a follower that is partitioned from its peers", () => {
 
   test("is alive but not ready, and still serves its own state", async () => {
     expect([(await get(cut, "/livez")).status, (await get(cut, "/readyz")).status]).toEqual([200, 503]);
-    expect(await notServingReasonOf(cut)).toMatchObject({ cause: "no leader", peers: { length: 2 } });
+    expect(await stallOf(cut)).toMatchObject({ cause: "no leader", peers: { length: 2 } });
     expect(await etcdctl([cut.endpoint], "get", "key", "--consistency=s")).toBe("key\nbefore\n");
     expect(await etcdctl([cut.endpoint], "endpoint", "status")).toContain("no leader");
     await etcdctl([cut.endpoint], "snapshot", "save", join(cluster.directory, "rescue.db"));
@@ -163,7 +163,7 @@ describe("a follower that is partitioned from its peers", () => {
     const logged = cut.log.length;
     await Promise.all(cluster.others(cut).map((member) => member.kill()));
     for (const relay of relays) relay.close();
-    await expect.poll(() => notServingReasonOf(cut)).toMatchObject({ cause: "no leader" });
+    await expect.poll(() => stallOf(cut)).toMatchObject({ cause: "no leader" });
     expect(await (await post(cut, "kv/range", { key: btoa("key") })).text()).toContain("etcdserver: request timed out");
     expect(cut.log.slice(logged)).not.toContain(SENDS_AWAY);
   });
@@ -177,7 +177,7 @@ test("a follower whose disk hangs refuses neither a write that it has forwarded 
   const heal = hangDisk(slow);
   const forwarded = tryEtcdctl([slow.endpoint], "put", "once", "v");
   await slow.logged(SENDS_AWAY);
-  expect(await notServingReasonOf(slow)).toMatchObject({ cause: "disk" });
+  expect(await stallOf(slow)).toMatchObject({ cause: "disk" });
   expect(await etcdctl([slow.endpoint], "lease", "keep-alive", "--once", BigInt(ID).toString(16))).toContain(
     "TTL(600)",
   );

@@ -46,8 +46,8 @@ test.each([
       renewedAt.push(env.now() - startedAt);
   };
   const onSendAway = vi.fn();
-  const service = { absence: { isStuck: true, hasServingPeer: peers === "serve" }, onSendAway };
-  const server = { service, state: { cluster: { members: () => [] } } } as unknown as Server;
+  const readiness = { sendingAway: { isStuck: true, hasServingPeer: peers === "serve" }, onSendAway };
+  const server = { readiness, state: { cluster: { members: () => [] } } } as unknown as Server;
   moveBalancedClients(
     server,
     { renewConnections },
@@ -55,7 +55,7 @@ test.each([
   );
   onSendAway.mock.lastCall?.[0]();
   await env.advance(20_000);
-  service.absence.isStuck = false;
+  readiness.sendingAway.isStuck = false;
   await env.advance(60_000);
   expect(renewedAt).toEqual(expected);
 });

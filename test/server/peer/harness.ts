@@ -79,7 +79,7 @@ export interface MemberOptions {
   readonly onMessage?: (message: Message) => void;
   readonly onSnapshot?: PeerCallbacks["onSnapshot"];
   readonly ownAddress?: string;
-  readonly absence?: string;
+  readonly placeholderText?: string;
   /** The member then listens at an https:// URL. */
   readonly tls?: (logger: Logger) => TlsFiles;
 }
@@ -113,7 +113,7 @@ export async function openMember(id: NodeId, options: MemberOptions = {}): Promi
       onRemoved: () => void removals.push(env.now()),
       isRemoved: (peer) => removedIds.has(peer),
       handle: options.handle ?? (async () => undefined),
-      absence: options.absence,
+      placeholderText: options.placeholderText,
     },
   });
   const logged = (msg: string): boolean => lines.some((line) => line.msg === msg);

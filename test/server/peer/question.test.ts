@@ -10,12 +10,12 @@ import { VERSION } from "../../../src/server/member/cluster/cluster-version.ts";
 import { PROMOTION } from "../../../src/server/member/cluster/membership.ts";
 import { STANDING } from "../../../src/server/member/cluster/priorities/standing.ts";
 import { HANDSHAKES } from "../../../src/server/member/cluster/reconnections.ts";
-import { STALLS } from "../../../src/server/member/cluster/resignation.ts";
+import { DISK_DELAY } from "../../../src/server/member/cluster/resignation.ts";
 import { RENEWAL, RENEWALS, TIME_TO_LIVE } from "../../../src/server/member/leases/lease-questions.ts";
 import { encodeBatch } from "../../../src/server/member/leases/renewal-batch.ts";
 import { createPeerRoutes, type PeerRouteDeps } from "../../../src/server/member/peer-routes.ts";
 import { REACH } from "../../../src/server/member/readiness/reach.ts";
-import { ECHO, SERVICE } from "../../../src/server/member/readiness/service-questions.ts";
+import { ECHO, SERVES } from "../../../src/server/member/readiness/readiness-questions.ts";
 import { COPIES, WANTED } from "../../../src/server/member/repair/copies.ts";
 import { TIMELINE } from "../../../src/server/member/timeline/report.ts";
 import { HASH } from "../../../src/server/member/upkeep/corruption-check.ts";
@@ -108,8 +108,8 @@ const rows: Record<string, Row> = {
     answer: { bytes: 7 },
     invalid: '{"member":"a1","bytes":"many"}',
   },
-  SERVICE: {
-    question: SERVICE,
+  SERVES: {
+    question: SERVES,
     valid: (member) => ({ member, serves: true }),
     answer: { serves: true },
     invalid: "{}",
@@ -121,7 +121,7 @@ const rows: Record<string, Row> = {
     invalid: '{"member":"a2","settings":null,"now":1}',
   },
   SNAPSHOT_FORMAT: { question: SNAPSHOT_FORMAT, valid: formatAnswer([]).body, answer: [], invalid: "another format" },
-  STALLS: { question: STALLS, valid: "20 a1\n", answer: { ms: 20, reached: ["a1"] }, invalid: "-1" },
+  DISK_DELAY: { question: DISK_DELAY, valid: "20 a1\n", answer: { ms: 20, reached: ["a1"] }, invalid: "-1" },
   STANDING: {
     question: STANDING,
     valid: (member) => ({ member, priority: 2, unreached: [] }),
@@ -199,8 +199,8 @@ test("an unknown lease is an answer, although it has the status of an unknown ro
 test("a request has the signal of its scope, and the timeout of its question unless the caller has a deadline", async () => {
   const request = vi.fn<PeerTransport["request"]>().mockRejectedValue(new PeerCallError("no answer", true));
   const asker = { transport: { request }, scope: new AbortController(), electionMs: 300 };
-  await ask(asker, PEER, STALLS);
-  await ask(asker, PEER, STALLS, { timeoutMs: 7 });
+  await ask(asker, PEER, DISK_DELAY);
+  await ask(asker, PEER, DISK_DELAY, { timeoutMs: 7 });
   asker.scope.abort();
   expect(request.mock.calls.map(([, { timeoutMs, signal }]) => [timeoutMs, signal?.aborted])).toEqual([
     [750, true],

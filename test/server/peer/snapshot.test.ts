@@ -465,7 +465,7 @@ describe("a snapshot times out if", () => {
   it("the receiver does not respond, but not while it heals and answers probes", async () => {
     const snapshotIdleMs = 1_500;
     const { got, onSnapshot } = recorder({ afterFile: () => sleep(2 * snapshotIdleMs) });
-    const b = await openMember(2n, { onSnapshot, absence: "the member is healing" });
+    const b = await openMember(2n, { onSnapshot, placeholderText: "the member is healing" });
     const a = await dialling(b.url, { limits: { snapshotIdleMs, probeIntervalMs: 20 } });
     await send(a, 2n, countingFile([]).file);
     expect(got.ends).toEqual(["whole"]);

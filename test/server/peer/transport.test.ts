@@ -56,7 +56,7 @@ describe("two members", () => {
   });
 
   it("count one that takes no part in Raft as inactive, and learn why", async () => {
-    const absent = await openMember(2n, { absence: "the member is healing" });
+    const absent = await openMember(2n, { placeholderText: "the member is healing" });
     const member = await dialling(absent.url);
     const reason = "refused with 503: the member is healing";
     await until("the reason is logged", () => member.lines.some(({ fields }) => fields.error === reason));

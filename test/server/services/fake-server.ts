@@ -114,19 +114,19 @@ export class FakeServer {
         return () => this.corruptCallbacks.delete(callback);
       },
       restartObstacles: () => [],
-      service: {
-        notServingReason: undefined,
+      readiness: {
+        stall: undefined,
         servesOwnState: false,
         stalledPeers: undefined,
         refusal: undefined,
-        whyUnready: undefined,
-        absence: undefined,
+        whyNotReady: undefined,
+        sendingAway: undefined,
         onSendAway: () => () => undefined,
         onRefusal: () => () => undefined,
       },
       withdrawn: new AbortController().signal,
       status: () => this.status,
-      troubles: notAsked,
+      problems: notAsked,
       measure: notAsked,
       replicaLagMs: () => undefined,
       onLeaderChange: (callback) => {

@@ -153,22 +153,22 @@ class LastingEpisode {
     await Promise.all(
       cluster.machines.map(async (machine) => {
         await world.delay(undefined, random.real(0, ROUND_MS), "think");
-        const before = this.#whyUnready(machine);
+        const before = this.#whyStalled(machine);
         const error = await this.#ask(machine);
-        const unready = before ?? this.#whyUnready(machine);
-        const failure = unready ?? error;
+        const stalled = before ?? this.#whyStalled(machine);
+        const failure = stalled ?? error;
         if (failure !== undefined) failures.set(machine, `member ${machine.number} ${failure}`);
-        if (error !== undefined && unready === undefined) unaware.push(machine);
+        if (error !== undefined && stalled === undefined) unaware.push(machine);
       }),
     );
     return { failures, unaware, leader };
   }
 
   /** What a balancer would learn from its probe. */
-  #whyUnready({ life }: Machine): string | undefined {
+  #whyStalled({ life }: Machine): string | undefined {
     if (!life?.isServing || life.isStopping || life.heldUntil > this.#deps.world.now) return "does not answer";
-    const notServingReason = life.member?.server.service.notServingReason;
-    return notServingReason && `says that it cannot serve: ${notServingReason.cause}`;
+    const stall = life.member?.server.readiness.stall;
+    return stall && `says that it cannot serve: ${stall.cause}`;
   }
 
   /** Returns why the write or the read has failed. */

@@ -90,7 +90,7 @@ export const slowLeaderMutants: readonly Mutant[] = [
   {
     name: "lease-clock-runs-during-a-pause",
     file: "src/server/member/leases/lease-keeper.ts",
-    from: "expiryNow: () => this.#stalls.expiryNow(),",
+    from: "expiryNow: () => this.#pauses.expiryNow(),",
     to: "expiryNow: () => clock.now(),",
     why: "A paused leader that nobody has replaced revokes the leases whose renewals wait in its sockets.",
     seenBy: ["slow leader"],
@@ -99,9 +99,9 @@ export const slowLeaderMutants: readonly Mutant[] = [
   },
   {
     name: "lease-clock-runs-during-blocks",
-    file: "src/server/member/leases/stalls.ts",
-    from: "const STALLED_HEARTBEATS = 2;",
-    to: "const STALLED_HEARTBEATS = 7;",
+    file: "src/server/member/leases/pauses.ts",
+    from: "const PAUSED_HEARTBEATS = 2;",
+    to: "const PAUSED_HEARTBEATS = 7;",
     why: "A leader whose event loop is blocked again and again ends the leases whose renewals wait for earlier responses.",
     seenBy: ["slow leader"],
     scenario: ["simulator/schedules/leases", "many short blocks"],

@@ -2,9 +2,9 @@
 import { expect, test, vi } from "vitest";
 import { must } from "../../../raft/assert.ts";
 import { PATIENT } from "../../../src/api/call-limits.ts";
-import { STALLS } from "../../../src/server/member/cluster/resignation.ts";
+import { DISK_DELAY } from "../../../src/server/member/cluster/resignation.ts";
 import { REACH } from "../../../src/server/member/readiness/reach.ts";
-import { ECHO } from "../../../src/server/member/readiness/service-questions.ts";
+import { ECHO } from "../../../src/server/member/readiness/readiness-questions.ts";
 import { type Host, type Hosts, INITIAL_MEMBERS, play } from "../../server/member/timeline/branch-scene.ts";
 import { type Stage, until } from "../joining/stage.ts";
 import { WRONG_MTU } from "../lasting/faults.ts";
@@ -35,7 +35,7 @@ function narrow({ network }: Stage, from: readonly Host[], to: readonly Host[], 
 
 function refusalsOf(hosts: readonly Host[]) {
   const onRefusal = vi.fn();
-  for (const { server } of hosts) server.service.onSendAway(onRefusal);
+  for (const { server } of hosts) server.readiness.onSendAway(onRefusal);
   return onRefusal;
 }
 
@@ -50,7 +50,7 @@ test.each(["out", "in", "in and out"])("a leader is replaced if large messages d
       for (const host of others) expect(await tryPut(host, "k", LARGE)).toBe("acknowledged");
       await stage.sleep(1_000);
     }
-    for (const { server } of others) expect(server.service.notServingReason).toBeUndefined();
+    for (const { server } of others) expect(server.readiness.stall).toBeUndefined();
     expect(termOf(others)).toBe(term + 1);
   }),
 );
@@ -72,7 +72,7 @@ test("a leader that drops large messages resigns as soon for a huge write, and a
 
 test.each([
   ["Quorate 0.5", [REACH.path, ECHO.path]],
-  ["etcd", [REACH.path, ECHO.path, STALLS.path]],
+  ["etcd", [REACH.path, ECHO.path, DISK_DELAY.path]],
 ])("among peers with the routes of %s, a leader resigns for its link, but not for their disks", (_name, missing) =>
   inCluster(async ([leader, ...others], stage) => {
     const term = termOf(others);
@@ -107,7 +107,7 @@ test("the leader stays if all links drop large messages", () =>
     const repair = narrow(stage, hosts, hosts, WRONG_MTU);
     expect(await tryPut(hosts[0], "stuck", LARGE)).toBe("failed");
     await stage.sleep(60_000);
-    for (const { server } of hosts) expect(server.service.absence).toBeUndefined();
+    for (const { server } of hosts) expect(server.readiness.sendingAway).toBeUndefined();
     expect(termOf(hosts)).toBe(term);
     repair();
     for (const host of hosts) expect(await tryPut(host, "k", LARGE)).toBe("acknowledged");
@@ -204,22 +204,22 @@ test("the last running member keeps its clients", () =>
     leader.kill();
     follower.kill();
     await stage.sleep(15_000);
-    expect(last.server.service.notServingReason?.cause).toBe("no leader");
+    expect(last.server.readiness.stall?.cause).toBe("no leader");
     expect(onRefusal).not.toHaveBeenCalled();
   }));
 
 test("a follower sends its clients away until its link is repaired", () =>
   inCluster(async (hosts, stage) => {
     const [leader, follower] = hosts;
-    const { service } = follower.server;
+    const { readiness } = follower.server;
     const term = termOf(hosts);
     const onRefusal = refusalsOf(hosts);
     const repair = narrow(stage, [follower], hosts, WRONG_MTU);
     void tryPut(follower, "stuck", LARGE);
     await stage.sleep(20_000);
-    expect(service.absence).toBeDefined();
+    expect(readiness.sendingAway).toBeDefined();
     repair();
-    await until(stage, "the follower takes its clients back", () => service.absence === undefined);
+    await until(stage, "the follower takes its clients back", () => readiness.sendingAway === undefined);
     expect(await tryPut(follower, "k", LARGE)).toBe("acknowledged");
     expect(onRefusal).toHaveBeenCalledOnce();
     expect(termOf([leader])).toBe(term);

@@ -163,8 +163,8 @@ test("leases do not expire while the leader is not ready, because a balancer wou
     for (const { pod } of followers) pod.diskState.stalledUntil = world.now + 40_000;
     void tryPut(leader, "key");
     await sleep(39_000);
-    expect(leader.server.service.whyUnready).toContain("commits nothing");
-    while (leader.server.service.whyUnready !== undefined) await sleep(10);
+    expect(leader.server.readiness.whyNotReady).toContain("commits nothing");
+    while (leader.server.readiness.whyNotReady !== undefined) await sleep(10);
     await sleep(700);
     expect(leader.isLeader).toBe(true);
     expect(await renew(leader, LEASE.ID)).toBe(20);

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { NotServingCause } from "../../../src/api/condition.ts";
+import type { StallCause } from "../../../src/api/condition.ts";
 import { Metrics } from "../../../src/tools/cli/connection/metrics.ts";
 import { shownLifecycle } from "../../../src/tools/doctor/diagnosis.ts";
 import { type Changes, diagnose, IDS, NOW, sample, vitalsOf } from "./made-up-cluster.ts";
@@ -13,14 +13,14 @@ function withVitals(changes: Record<string, Changes>, history = [sample(1_000)])
   return diagnose({ changed: Object.fromEntries(members), history });
 }
 
-const notServing = (cause: NotServingCause, ...peers: string[]): Changes => ({
+const stalledBy = (cause: StallCause, ...peers: string[]): Changes => ({
   hindrance: { cause, text: cause, peers },
 });
 const LINK = "the link between m1 (http://a:2380) and m2 (http://b:2380)";
 
 test.for<Record<string, Changes>>([
-  { b: notServing("link", "a") },
-  { b: notServing("behind", "a") },
+  { b: stalledBy("link", "a") },
+  { b: stalledBy("behind", "a") },
   { a: { stalledPeers: ["b"] } },
 ])("the doctor names the link of a follower for %j", (changes) => {
   const { problems, members } = withVitals(changes);
@@ -49,19 +49,19 @@ test("a voter that cannot catch up does not count for the next failure", () => {
 });
 
 test("a member that is behind keeps that finding, which then names the link", () => {
-  const { problems } = withVitals({ b: { ...notServing("behind", "a"), applied: 10 } }, [
+  const { problems } = withVitals({ b: { ...stalledBy("behind", "a"), applied: 10 } }, [
     sample(1_000, { applied: 10 }),
   ]);
   expect(problems).toMatchObject([{ kind: "member-behind", meaning: expect.stringContaining(LINK) }]);
 });
 
 test.for(["disk", "backlog"] as const)("a %s is not blamed on the link", (cause) => {
-  const { problems } = withVitals({ a: { stalledPeers: ["b"] }, b: notServing(cause) });
+  const { problems } = withVitals({ a: { stalledPeers: ["b"] }, b: stalledBy(cause) });
   expect(problems).toMatchObject([{ nextStep: "Check the log, the disk and the processor of m2." }]);
 });
 
 test.for<Record<string, Changes>>([
-  { a: notServing("no commit", "b", "c") },
+  { a: stalledBy("no commit", "b", "c") },
   { a: { stalledPeers: ["b", "c"] } },
   { a: { failsReads: true }, b: { failsReads: true } },
 ])("no member is healthy for %j", (changes) => {

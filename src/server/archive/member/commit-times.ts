@@ -2,32 +2,34 @@ import { PATIENT } from "../../../api/call-limits.ts";
 import type { Replicator } from "../../replication/replicator.ts";
 
 /** A member that has had no leader, or was paused, for this many election timeouts may have missed commits. */
-const ABSENT_ELECTIONS = 3;
+const OUTDATED_ELECTIONS = 3;
 
-/** Entries have no time. A member applies them when they are committed, except while it catches up after an absence. */
+/** Entries have no time. A member applies them when they are committed, except while it catches up after it was down or partitioned. */
 export class CommitTimes {
   readonly #replicator: Replicator;
-  readonly #absentMs: number;
+  readonly #outdatedAfterMs: number;
   /** When the member last knew that it is current (env.now()). */
   #currentAt = Number.NEGATIVE_INFINITY;
   #isAsking = false;
 
   constructor(replicator: Replicator) {
     this.#replicator = replicator;
-    this.#absentMs = ABSENT_ELECTIONS * replicator.config.electionMs;
+    this.#outdatedAfterMs = OUTDATED_ELECTIONS * replicator.config.electionMs;
   }
 
   /** Returns the earliest time at which an entry can have been committed that is applied at `time`, which is `now`. */
   earliest(time: number, now: number): number {
-    const absentMs = now - this.#currentAt;
-    return absentMs <= this.#absentMs ? time : Math.max(0, Math.floor(time - absentMs - this.#absentMs));
+    const sinceCurrentMs = now - this.#currentAt;
+    return sinceCurrentMs <= this.#outdatedAfterMs
+      ? time
+      : Math.max(0, Math.floor(time - sinceCurrentMs - this.#outdatedAfterMs));
   }
 
   /** Called once per heartbeat interval. */
   tick(): void {
     const { env, role, reads } = this.#replicator;
     if (role.leader === 0n || this.#isAsking) return;
-    if (env.now() - this.#currentAt <= this.#absentMs) {
+    if (env.now() - this.#currentAt <= this.#outdatedAfterMs) {
       this.#currentAt = env.now();
       return;
     }

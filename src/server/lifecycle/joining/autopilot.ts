@@ -120,7 +120,7 @@ export class Autopilot implements Part {
       appliedIndex: machine.appliedIndex,
       hasAuth: machine.auth.isEnabled,
       hasAlarm: machine.alarms.list(AlarmType.NONE).some(({ memberID }) => memberID === memberId),
-      lagMs: this.#cluster.service.replicaLagMs,
+      lagMs: this.#cluster.readiness.replicaLagMs,
       isCorrupt: this.#replicator.hasReplicaRole ? isNamedCorrupt(this.#replicator) : undefined,
       promotion: history?.supersedes && history,
       ranksByRevision: true,

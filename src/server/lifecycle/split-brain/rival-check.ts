@@ -50,11 +50,11 @@ export class RivalCheck {
     // A cluster without a leader takes no writes.
     if (config.isDrill || (this.#hasServed && !this.#own.hasLeader)) return;
     const members = machine.cluster.members();
-    const absent = members.filter(({ id }) => id !== memberId && transport.activeSince(id) === undefined);
+    const unconnected = members.filter(({ id }) => id !== memberId && transport.activeSince(id) === undefined);
     const { history } = this.#cluster.timeline.summary;
     const unlisted = unlistedRivals(urlsAtAllSites(config), members, history?.recovery !== undefined);
     const [standings, sources] = await Promise.all([
-      standingsAt([...absent.flatMap(({ peerURLs }) => peerURLs), ...unlisted], ASK_MS.intact, this.#deps),
+      standingsAt([...unconnected.flatMap(({ peerURLs }) => peerURLs), ...unlisted], ASK_MS.intact, this.#deps),
       Promise.all((members.length === 1 ? unlisted : []).map((url) => sourceAt(url, ASK_MS.intact, this.#deps))),
     ]);
     if (scope.hasEnded) return;

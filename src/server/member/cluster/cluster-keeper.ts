@@ -13,7 +13,7 @@ import type { Scope } from "../../replication/scope.ts";
 import type { Applied } from "../../state/machine.ts";
 import type { RootSetup } from "../auth/root-setup.ts";
 import { publish } from "../publishing.ts";
-import { ServiceCheck } from "../readiness/service-check.ts";
+import { ReadinessCheck } from "../readiness/readiness-check.ts";
 import type { TimelineKeeper } from "../timeline/timeline-keeper.ts";
 import { ClusterVersion, versionGuard } from "./cluster-version.ts";
 import { Departure } from "./departure.ts";
@@ -32,7 +32,7 @@ export class ClusterKeeper implements Part {
   readonly membership: Membership;
   readonly version: ClusterVersion;
   readonly departure: Departure;
-  readonly service: ServiceCheck;
+  readonly readiness: ReadinessCheck;
   readonly timeline: TimelineKeeper;
   readonly #replicator: Replicator;
   readonly #data: MemberData;
@@ -71,19 +71,15 @@ export class ClusterKeeper implements Part {
       electionMs: config.electionMs,
     });
     const { leadership } = this;
-    const service = new ServiceCheck(replicator, data);
-    this.service = service;
-    this.priorities = new Priorities(
-      replicator,
-      leadership,
-      () => isCorrupt() || service.notServingReason !== undefined,
-    );
+    const readiness = new ReadinessCheck(replicator, data);
+    this.readiness = readiness;
+    this.priorities = new Priorities(replicator, leadership, () => isCorrupt() || readiness.stall !== undefined);
     this.resignation = new Resignation({
       env,
       log,
       replicator,
       leadership,
-      service,
+      readiness,
       rankOf,
       electionMs: config.electionMs,
     });

@@ -2,24 +2,24 @@ import { majority } from "../../../../raft/quorum.ts";
 import { hexId } from "../../../api/ids.ts";
 import { durationText } from "../../../platform/metrics/slow-steps.ts";
 import { answerIn, ask, type Question } from "../../peer/question.ts";
+import { FAULT_MEMORY } from "../../replication/fitness.ts";
 import type { Leadership } from "../../replication/leadership.ts";
 import type { Replicator } from "../../replication/replicator.ts";
-import { TROUBLE_MEMORY } from "../../replication/stall-detector.ts";
 import { REACH } from "../readiness/reach.ts";
-import { type ServiceCheck, STUCK_AFTER } from "../readiness/service-check.ts";
-import { askAndAbort, echoes } from "../readiness/service-questions.ts";
+import { type ReadinessCheck, STUCK_AFTER } from "../readiness/readiness-check.ts";
+import { askAndAbort, echoes } from "../readiness/readiness-questions.ts";
 
 export interface ResignationDeps extends Pick<Replicator, "env" | "log"> {
   readonly replicator: Replicator;
   readonly leadership: Leadership;
-  readonly service: Pick<ServiceCheck, "replication" | "uncommittedMs">;
+  readonly readiness: Pick<ReadinessCheck, "replication" | "uncommittedMs">;
   /** A voter with a higher rank is a better successor. */
   readonly rankOf: (id: bigint) => number;
   readonly electionMs: number;
 }
 
-/** The route at which a member answers with `stallsText`. Members of etcd and of Quorate 0.1 do not have it. */
-export const STALLS: Question<{ readonly ms: number; readonly reached: readonly string[] }> = {
+/** The route at which a member answers with `diskDelayText`. Members of etcd and of Quorate 0.1 do not have it. */
+export const DISK_DELAY: Question<{ readonly ms: number; readonly reached: readonly string[] }> = {
   method: "GET",
   path: "/quorate/strain",
   timeoutMs: (electionMs) => STUCK_AFTER * electionMs,
@@ -29,10 +29,10 @@ export const STALLS: Question<{ readonly ms: number; readonly reached: readonly 
   },
 };
 
-/** The `StallDetector.worstMs` of this member, followed by the ids of the voters that it reaches. */
-export function stallsText({ stalls, machine, transport }: Replicator): string {
+/** The `Fitness.worstMs` of this member, followed by the ids of the voters that it reaches. */
+export function diskDelayText({ fitness, machine, transport }: Replicator): string {
   const reached = machine.confState.voters.filter((id) => transport.activeSince(id) !== undefined);
-  return [Math.round(stalls.worstMs), ...reached.map(hexId)].join(" ");
+  return [Math.round(fitness.worstMs), ...reached.map(hexId)].join(" ");
 }
 
 /** Another disk is better only if it needs at most this share of the leader's time. Less would cause needless elections. */
@@ -45,7 +45,7 @@ const CAUSES = {
 } as const;
 
 /**
- * A leader in trouble gives up the leadership if a majority without it is clearly better. With fewer, the next leader would have
+ * A leader with a slow disk or a bad link gives up the leadership if a majority without it is clearly better. With fewer, the next leader would have
  * to wait for this member, too, or could not even be elected. So if all disks are slow, the leader stays.
  */
 export class Resignation {
@@ -68,16 +68,16 @@ export class Resignation {
 
   /** Called once per heartbeat interval. */
   check(): void {
-    const { env, log, replicator, service, electionMs } = this.#deps;
-    if (replicator.stalls.isFit) {
+    const { env, log, replicator, readiness, electionMs } = this.#deps;
+    if (replicator.fitness.isFit) {
       if (this.#resignedFor !== undefined) log.info({ cause: this.#resignedFor }, "recovered, and may lead again");
       this.#resignedFor = undefined;
       this.#hasWarned = false;
     }
-    const { replication, uncommittedMs } = service;
+    const { replication, uncommittedMs } = readiness;
     if (replication === undefined) return;
     if (replication.promptForMs >= this.#linkPause.ms) this.#linkPause.ms = 0;
-    if (replicator.stalls.isDiskSlow && !this.#isComparingDisks) {
+    if (replicator.fitness.isDiskSlow && !this.#isComparingDisks) {
       this.#isComparingDisks = true;
       void this.#resignForDisk().finally(() => {
         this.#isComparingDisks = false;
@@ -96,9 +96,9 @@ export class Resignation {
   async #resignForDisk(): Promise<void> {
     const { log, replicator, leadership, rankOf } = this.#deps;
     const { term } = replicator.role;
-    const { diskMs } = replicator.stalls;
+    const { diskMs } = replicator.fitness;
     const better = await this.#betterMajority(
-      async (id, voters) => (await this.#stallsOf(id, voters)) <= BETTER_SHARE * diskMs,
+      async (id, voters) => (await this.#diskDelayOf(id, voters)) <= BETTER_SHARE * diskMs,
     );
     if (!this.#leadsIn(term)) return;
     const cause = replicator.isDiskFull ? "full disk" : "disk";
@@ -118,12 +118,12 @@ export class Resignation {
   }
 
   async #resignForLink(): Promise<void> {
-    const { replicator, service, electionMs } = this.#deps;
+    const { replicator, readiness, electionMs } = this.#deps;
     const { term } = replicator.role;
     const better = await this.#betterMajority((id, voters) => this.#hasBetterLinks(id, voters));
     if (better.length === 0 || !this.#leadsIn(term)) return;
     // A link that is merely full can lose the echoes too. Entries are then committed, but late.
-    const isPrompt = (service.replication?.promptForMs ?? 0) >= STUCK_AFTER * electionMs;
+    const isPrompt = (readiness.replication?.promptForMs ?? 0) >= STUCK_AFTER * electionMs;
     if (!isPrompt && !this.#commitsNothing) return;
     this.#report("link", {});
     this.#doublePause();
@@ -132,8 +132,8 @@ export class Resignation {
   }
 
   get #commitsNothing(): boolean {
-    const { service, electionMs } = this.#deps;
-    return service.uncommittedMs >= STUCK_AFTER * electionMs;
+    const { readiness, electionMs } = this.#deps;
+    return readiness.uncommittedMs >= STUCK_AFTER * electionMs;
   }
 
   #leadsIn(term: number): boolean {
@@ -144,7 +144,7 @@ export class Resignation {
   #report(cause: keyof typeof CAUSES, fields: Readonly<Record<string, string>>): void {
     const { log, replicator } = this.#deps;
     this.#resignedFor = cause;
-    replicator.stalls.troubled();
+    replicator.fitness.markUnfit();
     replicator.observer.resignations++;
     log.warn({ cause, ...fields }, `the leader gives up the leadership because ${CAUSES[cause]}`);
   }
@@ -152,13 +152,13 @@ export class Resignation {
   /** The links of the others may be just as bad, and the leadership must not go round for ever. */
   #doublePause(): void {
     const { env, electionMs } = this.#deps;
-    const ms = Math.max(2 * this.#linkPause.ms, TROUBLE_MEMORY * electionMs);
+    const ms = Math.max(2 * this.#linkPause.ms, FAULT_MEMORY * electionMs);
     this.#linkPause = { ms, until: env.now() + ms };
   }
 
   /** Whether large packets get lost between this leader and the voter, but not between the voter and a majority. */
   async #hasBetterLinks(id: bigint, voters: readonly bigint[]): Promise<boolean> {
-    const { replicator, service, electionMs } = this.#deps;
+    const { replicator, readiness, electionMs } = this.#deps;
     const timeoutMs = STUCK_AFTER * electionMs;
     const others = voters.filter((other) => other !== replicator.memberId);
     const [hasEcho, outcome] = await Promise.all([
@@ -168,7 +168,7 @@ export class Resignation {
     if (hasEcho) return false;
     if (outcome.kind === "answered") return this.#canWin(outcome.answer.reached, voters);
     // A member of etcd does not have the route. A link that drops large packets also drops a TLS handshake, and so the question.
-    return this.#commitsNothing && service.replication?.hears(id) === true;
+    return this.#commitsNothing && readiness.replication?.hears(id) === true;
   }
 
   /** Resolves with the first better voters that are a majority, or with none. */
@@ -188,9 +188,9 @@ export class Resignation {
   }
 
   /** A member is not better if it does not answer, or if it cannot be elected. */
-  async #stallsOf(id: bigint, voters: readonly bigint[]): Promise<number> {
-    const stalls = answerIn(await ask(this.#deps.replicator, id, STALLS));
-    return stalls !== undefined && this.#canWin(stalls.reached, voters) ? stalls.ms : Number.POSITIVE_INFINITY;
+  async #diskDelayOf(id: bigint, voters: readonly bigint[]): Promise<number> {
+    const delay = answerIn(await ask(this.#deps.replicator, id, DISK_DELAY));
+    return delay !== undefined && this.#canWin(delay.reached, voters) ? delay.ms : Number.POSITIVE_INFINITY;
   }
 
   /** Whether a voter that reaches these members can be elected without the vote of this one. */

@@ -18,7 +18,7 @@ import { RenewalGroups } from "./renewal-groups.ts";
 
 export interface LeaseClockDeps {
   readonly env: Pick<Env, "now" | "scheduler">;
-  /** The time with which deadlines are compared. It is behind `env.now()` while renewals are delayed (stalls.ts). */
+  /** The time with which deadlines are compared. It is behind `env.now()` while renewals are delayed (pauses.ts). */
   readonly expiryNow: () => number;
   readonly scope: Scope;
   readonly leases: Leases;

@@ -15,7 +15,7 @@ import { LeaseCheckpoints } from "./lease-checkpoints.ts";
 import { LeaseClock } from "./lease-clock.ts";
 import { leaseGuard } from "./lease-guard.ts";
 import { LeaseRequests } from "./lease-requests.ts";
-import { Stalls } from "./stalls.ts";
+import { Pauses } from "./pauses.ts";
 import { UnappliedChanges } from "./unapplied-changes.ts";
 
 /** Connects the leases of the state machine with their clock. On the leader, leases are renewed and expire. */
@@ -24,27 +24,27 @@ export class LeaseKeeper implements Part {
   readonly requests: LeaseRequests;
   readonly #replicator: Replicator;
   readonly #checkpoints: LeaseCheckpoints | undefined;
-  readonly #stalls: Stalls;
-  readonly #isUnready: () => boolean;
+  readonly #pauses: Pauses;
+  readonly #failsReadiness: () => boolean;
   #promotedTerm = 0;
   /** The term in the log before that of the applied entries. */
   #previousTerm: number | undefined;
-  /** The commit index at the last tick that was not part of a stall. */
+  /** The commit index at the last tick that was not part of a pause. */
   #awaitedIndex = 0;
 
   /** Leases expire by `clock`. Requests to other members end by `replicator.env`. */
-  constructor(replicator: Replicator, clock: Env, isUnready: () => boolean) {
+  constructor(replicator: Replicator, clock: Env, failsReadiness: () => boolean) {
     const { config, env, scope, log, machine, raft, transport } = replicator;
     this.#replicator = replicator;
-    this.#isUnready = isUnready;
-    this.#stalls = new Stalls(clock, env, config);
+    this.#failsReadiness = failsReadiness;
+    this.#pauses = new Pauses(clock, env, config);
     const removals = new CheckpointRemovals(config.limits.leaseCheckpointsPerEntry, (ids, term) => {
       const checkpoints = ids.map((ID) => ({ ID, remainingTTL: 0 }));
       return replicator.propose({ leaseCheckpoint: { checkpoints } }, leaseGuard(replicator, term, []));
     });
     this.clock = new LeaseClock({
       env: { now: () => clock.now(), scheduler: env.scheduler },
-      expiryNow: () => this.#stalls.expiryNow(),
+      expiryNow: () => this.#pauses.expiryNow(),
       scope: scope.child(clock),
       leases: machine.leases,
       electionMs: config.electionMs,
@@ -106,23 +106,23 @@ export class LeaseKeeper implements Part {
 
   /**
    * A renewal may have to wait until an entry is applied. Later responses on its stream wait too, and some clients
-   * renew a lease only after its last response. So the leader is stalled while the apply is.
+   * renew a lease only after its last response. So a delay of the apply counts as a pause of the leader.
    */
   ticked(): void {
     const { machine, raft } = this.#replicator;
     if (machine.appliedIndex < this.#awaitedIndex) return;
     // If the leader is not ready, no member is. A balancer then lets no renewal through.
-    if (this.#replicator.isLeader && this.#isUnready()) return;
+    if (this.#replicator.isLeader && this.#failsReadiness()) return;
     this.#awaitedIndex = commitIndex(raft);
-    this.#stalls.awake();
+    this.#pauses.awake();
   }
 
   /**
-   * Revokes the leases whose time is over, without the delay for recent stalls, and stores the checkpoints of the others. Tests call
+   * Revokes the leases whose time is over, without the delay for recent pauses, and stores the checkpoints of the others. Tests call
    * it after they have moved the clock.
    */
   async expire(): Promise<void> {
-    this.#stalls.forget();
+    this.#pauses.forget();
     await this.clock.expire();
     await this.#checkpoints?.store();
   }

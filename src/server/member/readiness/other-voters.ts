@@ -1,7 +1,7 @@
 import { isMajority } from "../../../../raft/quorum.ts";
 import { requestTimeoutMs } from "../../config/config.ts";
 import type { Replicator } from "../../replication/replicator.ts";
-import { askService, SERVICE } from "./service-questions.ts";
+import { askWhetherServes, SERVES } from "./readiness-questions.ts";
 
 /** Finds out, during one period without progress, whether the clients of this member would fare better at another one. */
 export class OtherVoters {
@@ -45,12 +45,12 @@ export class OtherVoters {
 
   async #ask(id: bigint): Promise<void> {
     const { env, config, role } = this.#replicator;
-    const timeoutMs = SERVICE.timeoutMs(config.electionMs);
+    const timeoutMs = SERVES.timeoutMs(config.electionMs);
     this.#dueAt.set(id, env.now() + timeoutMs);
     this.#unanswered.add(id);
     // The link to a leader that is heard may be full, and each new attempt would add a TLS handshake to it.
     const patienceMs = id === role.leader ? requestTimeoutMs(config) : timeoutMs;
-    const answer = await askService(this.#replicator, id, patienceMs);
+    const answer = await askWhetherServes(this.#replicator, id, patienceMs);
     this.#unanswered.delete(id);
     if (answer === "unknown" || answer === "foreign") this.#known.set(id, "unknown");
     else if (answer === "unsupported") this.#known.set(id, answer);

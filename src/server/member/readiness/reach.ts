@@ -3,7 +3,7 @@ import { hexId } from "../../../api/ids.ts";
 import { list, parseAs, shape, text } from "../../../platform/json-shape.ts";
 import type { Question } from "../../peer/question.ts";
 import type { Replicator } from "../../replication/replicator.ts";
-import { echoes } from "./service-questions.ts";
+import { echoes } from "./readiness-questions.ts";
 
 /** In election timeouts. An echo over a long link may take four, and so may the call that asks for it. */
 const QUESTION_TIMEOUT = 8;

@@ -41,19 +41,19 @@ export class ReadProbe {
   }
 
   ticked(elapsedMs: number): void {
-    const { role, machine, raft, stalls } = this.#replicator;
+    const { role, machine, raft, fitness } = this.#replicator;
     const isApplying = machine.appliedIndex < this.#applicable;
     this.#applicable = Math.min(raft.log.commit, raft.log.stable);
     const isInLongEntry = machine.isInEntry && machine.appliedIndex === this.#appliedAtTick;
     const hasApplied = machine.isInEntry || machine.appliedIndex !== this.#appliedAtTick;
     const hasAnswer = role.leader !== NONE && this.#isAnswered;
-    const isWaiting = this.#isReading || stalls.diskMs > 0;
+    const isWaiting = this.#isReading || fitness.diskMs > 0;
     this.standstillMs = hasAnswer && (hasApplied || !isWaiting) ? 0 : this.standstillMs + elapsedMs;
     this.#appliedAtTick = machine.appliedIndex;
     if (this.#isReading && isApplying && !isInLongEntry) this.backlogMs += elapsedMs;
-    const isStuck = raft.log.commit === this.#commitAtTick && raft.log.commit < lastIndex(raft.log);
+    const awaitsCommit = raft.log.commit === this.#commitAtTick && raft.log.commit < lastIndex(raft.log);
     this.#commitAtTick = raft.log.commit;
-    this.uncommittedMs = isStuck ? this.uncommittedMs + elapsedMs : 0;
+    this.uncommittedMs = awaitsCommit ? this.uncommittedMs + elapsedMs : 0;
     this.leaderKnownMs += elapsedMs;
     if (role.leader === NONE || (this.#isReading && !isApplying)) this.waitedMs += elapsedMs;
     this.#readIfDue();

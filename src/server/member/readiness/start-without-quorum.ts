@@ -4,7 +4,7 @@ import { rollBackAdvice } from "../../archive/archived-end.ts";
 import type { MemberData } from "../../datadir/start/member-data.ts";
 import type { Replicator } from "../../replication/replicator.ts";
 import { decodeCommand } from "../../state/entry.ts";
-import { askService } from "./service-questions.ts";
+import { askWhetherServes } from "./readiness-questions.ts";
 
 const AUTH_CHANGE = /^auth(?!enticate$|Status$|(User|Role)(Get|List)$)/;
 
@@ -50,7 +50,7 @@ export class StartWithoutQuorum {
     if (env.now() < this.#asksAt) return;
     this.#asksAt = Number.POSITIVE_INFINITY;
     const peers = machine.cluster.members().filter(({ id }) => id !== memberId);
-    const answers = await Promise.all(peers.map(({ id }) => askService(this.#replicator, id)));
+    const answers = await Promise.all(peers.map(({ id }) => askWhetherServes(this.#replicator, id)));
     this.#hasMetOtherTimeline ||= answers.includes("foreign");
     this.#doesPeerServe = answers.some((answer) => typeof answer === "object" && answer.serves);
     this.#noticeRollBack(peers.flatMap(({ id }, at) => (typeof answers[at] === "object" ? id : [])));

@@ -25,7 +25,7 @@ export class Intake implements PeerCallbacks {
   /** Why the last transfer failed. */
   failure: Error | undefined;
   isReceiving = false;
-  readonly absence: string;
+  readonly placeholderText: string;
   readonly #deps: IntakeDeps;
   readonly #receiver: SnapshotReceiver;
   /** The lowest index that a donor has named during this healing. */
@@ -33,7 +33,7 @@ export class Intake implements PeerCallbacks {
 
   constructor(deps: IntakeDeps) {
     this.#deps = deps;
-    this.absence = stateText({ name: deps.state.name });
+    this.placeholderText = stateText({ name: deps.state.name });
     this.#receiver = new SnapshotReceiver({
       ...deps,
       commitIndex: () => 0,
@@ -99,7 +99,7 @@ export class Intake implements PeerCallbacks {
 
   readonly handle: PeerCallbacks["handle"] = async (_method, path) => {
     if (path === SNAPSHOT_FORMAT.path) return formatAnswer(this.#receiver.receivedFiles);
-    return (await this.#deps.copies.handle(path)) ?? { status: 503, body: `${this.absence}\n` };
+    return (await this.#deps.copies.handle(path)) ?? { status: 503, body: `${this.placeholderText}\n` };
   };
   readonly isRemoved = (): boolean => false;
   // The member must not vote, acknowledge or confirm anything before it has its new data.

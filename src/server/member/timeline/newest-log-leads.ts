@@ -15,10 +15,10 @@ const PATIENT_ELECTIONS = 10;
 const QUESTIONS_PER_ELECTION = 4;
 
 /**
- * The end of a voter's log. `pending`: the voter has not answered yet, or is still opening its data. `absent`: it is down, has no
+ * The end of a voter's log. `pending`: the voter has not answered yet, or is still opening its data. `none`: it is down, has no
  * data of this timeline, or runs etcd or an earlier release.
  */
-type PeerLog = LogPoint | "pending" | "absent";
+type PeerLog = LogPoint | "pending" | "none";
 
 const isNewer = (a: LogPoint, b: LogPoint): boolean => a.term > b.term || (a.term === b.term && a.index > b.index);
 
@@ -55,7 +55,7 @@ export class NewestLogLeads implements Part {
   start(): void {
     for (const id of this.#logs.keys()) {
       this.#keepAsking(id).catch((error: unknown) => {
-        this.#logs.set(id, "absent");
+        this.#logs.set(id, "none");
         this.#replicator.log.warn({ "remote-peer-id": hexId(id), error: String(error) }, "could not compare logs");
       });
     }
@@ -122,7 +122,7 @@ export class NewestLogLeads implements Part {
   /** Returns a voter whose log is newer than that of the candidate, or may be. */
   #preferredTo(candidate: NodeId, end: LogPoint): NodeId | undefined {
     for (const [id, log] of this.#logs) {
-      if (id === candidate || log === "absent") continue;
+      if (id === candidate || log === "none") continue;
       if (log === "pending" ? !this.#hasClusterRun : isNewer(log, end)) return id;
     }
     return undefined;
@@ -133,7 +133,7 @@ export class NewestLogLeads implements Part {
     for (let round = 0; !this.#scope.hasEnded; round++) {
       // The transport knows a peer only when this member has applied the entry that adds it.
       if (machine.cluster.member(id) !== undefined) this.#logs.set(id, await this.#ask(id));
-      else if (machine.cluster.isRemoved(id)) this.#logs.set(id, "absent");
+      else if (machine.cluster.isRemoved(id)) this.#logs.set(id, "none");
       const hasJustStarted = round < PATIENT_ELECTIONS * QUESTIONS_PER_ELECTION;
       await this.#scope.sleep(hasJustStarted ? config.electionMs / QUESTIONS_PER_ELECTION : config.electionMs);
     }
@@ -146,17 +146,17 @@ export class NewestLogLeads implements Part {
     const outcome = await ask(this.#replicator, id, TIMELINE, { timeoutMs: config.electionMs });
     if (outcome.kind === "answered") {
       const { end, claim, hasSeenLeader } = outcome.answer;
-      if (end === undefined || claim !== this.#timelineId) return "absent";
+      if (end === undefined || claim !== this.#timelineId) return "none";
       if (hasSeenLeader === true) this.#hasClusterRun = true;
       return end;
     }
-    if (outcome.kind !== "silent") return stateInResponse(outcome.response) === "opening" ? "pending" : "absent";
-    const former = this.#logs.get(id) ?? "absent";
+    if (outcome.kind !== "silent") return stateInResponse(outcome.response) === "opening" ? "pending" : "none";
+    const former = this.#logs.get(id) ?? "none";
     // A peer whose Raft streams are open is only slow, so its former answer still counts.
     if (transport.activeSince(id) !== undefined) return former;
     // A peer that opens its data has no streams. If it is busy, its machine takes the connection, and the call does not fail at once.
     const isBusy = outcome.error.connected && env.now() - askedAt >= config.electionMs / 2;
-    if (!isBusy) return "absent";
-    return former === "absent" ? "pending" : former;
+    if (!isBusy) return "none";
+    return former === "none" ? "pending" : former;
   }
 }

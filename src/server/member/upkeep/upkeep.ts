@@ -124,8 +124,8 @@ export class Upkeep implements Part {
 
   /** A member whose disk will soon be full should not lead. A transfer pauses the writes, so a term has only one attempt. */
   #leaveLeadershipTo(others: readonly bigint[], transfer: UpkeepDeps["transferLeadership"]): void {
-    const { log, stalls, isLeader } = this.#replicator;
-    stalls.troubled();
+    const { log, fitness, isLeader } = this.#replicator;
+    fitness.markUnfit();
     if (!isLeader) return;
     const { term, progress } = this.#replicator.status();
     const [successor] = progress.filter(({ id }) => others.includes(id)).sort((a, b) => b.match - a.match);

@@ -10,7 +10,7 @@ import { accessTo } from "./method-access.ts";
  * waits until this member has applied the login. A member that refuses all calls would never apply it.
  */
 export function guardAccess(
-  { access, service }: Pick<Server, "access" | "service">,
+  { access, readiness }: Pick<Server, "access" | "readiness">,
   handlers: readonly AnyHandler[],
   { heldRequestBytes } = LARGEST_SHARES,
 ): AnyHandler[] {
@@ -32,7 +32,7 @@ export function guardAccess(
         handle(request, context, reply) {
           const login = access.awaitLogin(context);
           if (login === undefined) handle(request, context, reply);
-          else if (service.refusal !== undefined) throw service.refusal;
+          else if (readiness.refusal !== undefined) throw readiness.refusal;
           else login.then(() => handle(request, context, reply)).catch((error: unknown) => reply.fail(error));
         },
       };
@@ -49,7 +49,7 @@ export function guardAccess(
           return handler.open(responses, context);
         };
         const login = access.awaitLogin(context);
-        if (login !== undefined && service.refusal !== undefined) return refuseStream(responses, service.refusal);
+        if (login !== undefined && readiness.refusal !== undefined) return refuseStream(responses, readiness.refusal);
         return login === undefined ? open() : held.openLater(responses, { rpc, ready: login, open });
       },
     };

@@ -67,8 +67,8 @@ class Admission {
       }
     };
     server.withdrawn.addEventListener("abort", endStreams);
-    server.service.onRefusal(endStreams);
-    server.service.onSendAway((refusal) => {
+    server.readiness.onRefusal(endStreams);
+    server.readiness.onSendAway((refusal) => {
       for (const { method, context, interrupt } of this.#streams)
         if (this.#isSentAway(method, undefined, context)) interrupt(refusal);
     });
@@ -77,13 +77,13 @@ class Admission {
   /** The checks that etcd has too are in its order (G-12). The request is undefined when a stream opens. */
   #decide(method: Method, request: unknown, context: CallContext): Verdict {
     const server = this.#server;
-    const { service, state } = server;
+    const { readiness, state } = server;
     if (server.withdrawn.aborted && method.isForBackup) return "serve";
     const refusal = this.#lastingRefusal(method, request, context);
     if (refusal !== undefined) return refusal;
 
     // A replica that starts during a partition has just refused the calls that it cannot serve.
-    if (this.#options.isStarting?.() === true && !(service.refusal !== undefined && service.servesOwnState)) {
+    if (this.#options.isStarting?.() === true && !(readiness.refusal !== undefined && readiness.servesOwnState)) {
       if (!method.isServedWhileStarting(request, server, context)) return notReady;
     } else if (state.cluster.version === undefined) return errors.notCapable;
     const isLearner = state.cluster.member(server.memberId)?.role === "learner";
@@ -104,18 +104,19 @@ class Admission {
   /** Applies to all clients, if the member has withdrawn or is a replica that starts during a partition. */
   #lastingRefusal(method: Method, request: unknown, context: CallContext): Error | undefined {
     const server = this.#server;
-    const { withdrawn, service } = server;
+    const { withdrawn, readiness } = server;
     if (withdrawn.aborted && !method.isServedAfterWithdrawal(request, server, context))
-      return service.refusal ?? withdrawn.reason;
-    return service.refusal === undefined || method.isLocal(request, server, context) ? undefined : service.refusal;
+      return readiness.refusal ?? withdrawn.reason;
+    return readiness.refusal === undefined || method.isLocal(request, server, context) ? undefined : readiness.refusal;
   }
 
   /** Whether the call would wait at this stuck member, and its client can take it elsewhere. All other calls wait, as with etcd. */
   #isSentAway(method: Method, request: unknown, context: CallContext): boolean {
     const server = this.#server;
-    const { absence } = server.service;
-    if (!absence?.isStuck || (method.moves === "request" && request === undefined)) return false;
-    const isServable = method.moves === "renewal" ? absence.forwardsRenewals : method.isLocal(request, server, context);
+    const { sendingAway } = server.readiness;
+    if (!sendingAway?.isStuck || (method.moves === "request" && request === undefined)) return false;
+    const isServable =
+      method.moves === "renewal" ? sendingAway.forwardsRenewals : method.isLocal(request, server, context);
     // A call with the token of a recent login has to wait for that entry, even if it needs nothing else from the cluster.
     if (isServable && !server.access.lacksLogin(context)) return false;
     return repeatsOften(method, context) || repeatsOnce(method, context);
@@ -140,7 +141,7 @@ class Admission {
         const verdict = stopping.aborted ? stoppedBeforeStart : this.#decide(method, request, context);
         if (verdict !== "hold") arrival.proceed(verdict);
         else if (env.now() < until) wait();
-        else arrival.fail(this.#server.service.absence?.error);
+        else arrival.fail(this.#server.readiness.sendingAway?.error);
       } catch (error) {
         arrival.fail(error);
       }
@@ -212,8 +213,8 @@ class Admission {
     const unsubscribe = dependsOnStore ? server.onCorrupt(() => stream.end(errors.corrupt)) : undefined;
     if (isHeld) {
       const endIfStillHeld = (): void => {
-        const { absence } = server.service;
-        if (absence && this.#isSentAway(method, undefined, context)) stream.interrupt(absence.error);
+        const { sendingAway } = server.readiness;
+        if (sendingAway && this.#isSentAway(method, undefined, context)) stream.interrupt(sendingAway.error);
       };
       timer = this.#options.env.setTimer(endIfStillHeld, this.#holdMs(method, context));
     }

@@ -44,7 +44,7 @@ export class LeaderGuard {
   #timer: Timer | undefined;
 
   constructor(
-    server: Pick<Server, "status" | "onLeaderChange" | "service">,
+    server: Pick<Server, "status" | "onLeaderChange" | "readiness">,
     { env, electionMs, stopping }: ServiceOptions,
   ) {
     this.#env = env;
@@ -55,10 +55,10 @@ export class LeaderGuard {
       if (leader === 0n) this.#leaderLost();
       else this.#leaderFound();
     });
-    server.service.onRefusal((refusal) => {
+    server.readiness.onRefusal((refusal) => {
       for (const call of this.#calls) if (call.start !== undefined) this.#fail(call, refusal);
     });
-    server.service.onSendAway((refusal) => {
+    server.readiness.onSendAway((refusal) => {
       for (const call of this.#calls) if (call.isMovable) this.#fail(call, refusal);
     });
     stopping.addEventListener("abort", () => {

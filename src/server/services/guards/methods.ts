@@ -46,8 +46,8 @@ const isStaleTxn = (request: unknown): boolean => isSerializable(request as TxnR
 const isStaleList = (request: unknown): boolean => !(request as MemberListRequest).linearizable;
 
 /** Any other call is repeated at a ready member, where it neither fails for lack of a leader nor waits for its login. */
-const offersOwnState: Condition = (_, { service, access }, context) =>
-  service.servesOwnState && !requiresLeader(context) && !access.lacksLogin(context);
+const offersOwnState: Condition = (_, { readiness, access }, context) =>
+  readiness.servesOwnState && !requiresLeader(context) && !access.lacksLogin(context);
 
 const offersSnapshotWhileStarting: Condition = (request, server, context) => {
   if (offersOwnState(request, server, context) || WITHDRAWAL_ADVICE.has(server.withdrawn.reason)) return true;

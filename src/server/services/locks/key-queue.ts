@@ -145,7 +145,7 @@ export class KeyQueue {
 
   /** Resolves when the key does not exist any more. */
   #deleted(key: string): Promise<void> {
-    const { watch, state, service } = this.#server;
+    const { watch, state, readiness } = this.#server;
     const { signal } = this.#context;
     return new Promise((resolve, reject) => {
       const end = (settle: () => void): void => {
@@ -166,7 +166,7 @@ export class KeyQueue {
       };
       const stream = watch.openStream(() => microtask(onEvents));
       const refused = (refusal: ApiError): void => end(() => reject(refusal));
-      const unsubscribe = service.onRefusal(refused);
+      const unsubscribe = readiness.onRefusal(refused);
       signal.addEventListener("abort", canceled);
       this.#stopping.addEventListener("abort", stopped);
       // The key was read in this turn, so the watch misses no delete.
@@ -174,7 +174,7 @@ export class KeyQueue {
       stream.create(WatchCreateRequest.create({ key, startRevision, filters: [NO_PUT] }));
       if (signal.aborted) canceled();
       else if (this.#stopping.aborted) stopped();
-      else if (service.refusal !== undefined) refused(service.refusal);
+      else if (readiness.refusal !== undefined) refused(readiness.refusal);
     });
   }
 

@@ -56,8 +56,7 @@ async function tryToCatchUp(
   signal: AbortSignal,
   deadline = Number.POSITIVE_INFINITY,
 ): Promise<boolean> {
-  if (isStarting?.() === true || server.status().leader === 0n || server.service.notServingReason !== undefined)
-    return false;
+  if (isStarting?.() === true || server.status().leader === 0n || server.readiness.stall !== undefined) return false;
   const waitMs = Math.min(BARRIER_ELECTIONS * electionMs, (deadline - env.now()) / 2);
   try {
     await server.readBarrier(limitsOf(signal, env.now() + waitMs));

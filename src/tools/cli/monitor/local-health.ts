@@ -82,8 +82,8 @@ function ask(config: Config): Promise<IncomingMessage> {
     request.on("timeout", () => request.destroy(new Error(`no answer within ${TIMEOUT_MS} ms`)));
     request.on("error", (error: NodeJS.ErrnoException) => {
       const isRefused = isSecured && /^(ECONNRESET|ERR_SSL_.*)$/.test(error.code ?? "");
-      const isUnready = address.isSecure && !isSecured && error.code === "ECONNRESET";
-      if (isUnready) reject(new Error(`the member is not ready: ${error.message}`));
+      const isStarting = address.isSecure && !isSecured && error.code === "ECONNRESET";
+      if (isStarting) reject(new Error(`the member is not ready: ${error.message}`));
       else reject(isRefused ? new RefusedCertificate() : error);
     });
     request.end();

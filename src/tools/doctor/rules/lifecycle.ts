@@ -33,7 +33,7 @@ function delayOf(evidence: Evidence, member: Patient): string | undefined {
   return ageMs > LONG_START_MS ? `Its process has run for ${spanText(ageMs)}.` : undefined;
 }
 
-export const notServing: Rule = (evidence) =>
+export const lifecycleStates: Rule = (evidence) =>
   evidence.members.flatMap((member): Finding | [] => {
     const { name, state, vitals, role, isAlive } = member;
     const words = wordsFor(state);
@@ -47,7 +47,7 @@ export const notServing: Rule = (evidence) =>
     )
       return [];
     const delay = delayOf(evidence, member);
-    // A voter that is absent costs the cluster a vote. Earlier releases call a joining learner starting.
+    // A voter in such a state costs the cluster a vote. Earlier releases call a joining learner starting.
     const isNew =
       state.name === "joining" ? role !== "voter" || isAlive : state.name === "starting" && role !== "voter";
     const meaning =

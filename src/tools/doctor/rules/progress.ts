@@ -30,10 +30,10 @@ function stallOf(evidence: Evidence, member: Patient): Stall | undefined {
   const { leader, members } = evidence;
   const { id, name, vitals } = member;
   if (!member.isAlive || member.fault !== undefined || wordsFor(member.state) !== undefined) return undefined;
-  const notServingReason = vitals?.hindrance;
-  if (notServingReason !== undefined) {
-    const peers = members.filter((peer) => notServingReason.peers.includes(peer.id));
-    return { member, sign: `${name} reports: ${notServingReason.text}.`, peers };
+  const reported = vitals?.hindrance;
+  if (reported !== undefined) {
+    const peers = members.filter((peer) => reported.peers.includes(peer.id));
+    return { member, sign: `${name} reports: ${reported.text}.`, peers };
   }
   if (leader !== undefined && (leader.vitals.stalledPeers?.includes(id) ?? losesEntries(evidence, id)))
     return { member, sign: `${name} gets heartbeats, but acknowledges no entries.`, peers: [leader] };

@@ -82,11 +82,11 @@ export const noLeader: Rule = (evidence) => {
     laterSteps: [lostMajorityAdvice(evidence)],
   };
   if (!hasMajority) {
-    const absent = missing.some(({ state }) => wordsFor(state)) ? "unavailable" : "unreachable";
+    const missingWord = missing.some(({ state }) => wordsFor(state)) ? "unavailable" : "unreachable";
     return {
       ...common,
       kind: "no-majority",
-      title: `${missing.length} of ${voters.length} ${votersWord(evidence)} ${absent}${sinceText(evidence, missing)}, so the cluster has no majority`,
+      title: `${missing.length} of ${voters.length} ${votersWord(evidence)} ${missingWord}${sinceText(evidence, missing)}, so the cluster has no majority`,
       meaning: `${missing.map(whyMissing).join(" ")} A leader needs ${majority} of the ${voters.length} voters.`,
       ...start,
       members: namesOf(missing),

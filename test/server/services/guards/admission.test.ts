@@ -10,7 +10,7 @@ import {
   stream,
   unary,
 } from "../../../../src/api/rpc.ts";
-import type { Absence } from "../../../../src/server/member/readiness/service-check.ts";
+import type { SendingAway } from "../../../../src/server/member/readiness/readiness-check.ts";
 import type { Server } from "../../../../src/server/member/server.ts";
 import { guardAdmission } from "../../../../src/server/services/guards/admission.ts";
 import { watchService } from "../../../../src/server/services/watch.ts";
@@ -29,12 +29,12 @@ let member: FakeMember;
 let fake: FakeServer;
 let handled: number;
 let handlers: AnyHandler[];
-const service: { absence: Absence | undefined } = { absence: undefined };
+const readiness: { sendingAway: SendingAway | undefined } = { sendingAway: undefined };
 const access = { lacksLogin: (call: CallContext) => call.metadata("token") === "recent" };
 const listeners = new Set<(refusal: SentAway) => void>();
 
-function getStuck(changes: Partial<Absence> = {}): void {
-  service.absence = { error: refusal, hasServingPeer: false, isStuck: true, forwardsRenewals: false, ...changes };
+function getStuck(changes: Partial<SendingAway> = {}): void {
+  readiness.sendingAway = { error: refusal, hasServingPeer: false, isStuck: true, forwardsRenewals: false, ...changes };
   for (const listener of [...listeners]) listener(refusal);
 }
 
@@ -42,7 +42,7 @@ beforeEach(async () => {
   member = createFakeMember();
   fake = await FakeServer.open();
   handled = 0;
-  service.absence = undefined;
+  readiness.sendingAway = undefined;
   listeners.clear();
   const onSendAway = (listener: (refusal: SentAway) => void) => {
     listeners.add(listener);
@@ -52,7 +52,7 @@ beforeEach(async () => {
   handlers = guardAdmission(
     {
       ...fake.server,
-      service: Object.assign(service, { onSendAway, onRefusal: () => undefined }),
+      readiness: Object.assign(readiness, { onSendAway, onRefusal: () => undefined }),
       access,
     } as unknown as Server,
     member.options,
@@ -156,7 +156,7 @@ describe("a stuck member", () => {
   });
 
   test("serves a waiting call as soon as it makes progress", async () => {
-    member.env.setTimer(() => (service.absence = undefined), 450);
+    member.env.setTimer(() => (readiness.sendingAway = undefined), 450);
     expect(await put(GO)).toEqual(["served", 500]);
   });
 
@@ -164,7 +164,7 @@ describe("a stuck member", () => {
     const gone = new AbortController();
     const failed = expect(invoke(handlers, rpcs.KVPut, {}, context(GO, gone.signal))).rejects.toBe(errors.canceled);
     gone.abort(errors.canceled);
-    service.absence = undefined;
+    readiness.sendingAway = undefined;
     await member.env.advance(100);
     await failed;
     expect(handled).toBe(0);
@@ -196,7 +196,7 @@ describe("a stuck member", () => {
     const second = openWatch(handlers, GO);
     expect(first.ended).toBeUndefined();
     await member.env.advance(100);
-    service.absence = undefined;
+    readiness.sendingAway = undefined;
     await member.env.advance(5_000);
     expect([first.ended, second.ended]).toEqual([refusal, undefined]);
   });

@@ -50,7 +50,7 @@ test("requests that wait for a login are kept up to a limit, and sent afterwards
   const member = createFakeMember();
   let loggedIn = (): void => undefined;
   const awaitLogin = (): Promise<void> => new Promise((resolve) => (loggedIn = resolve));
-  const server = { ...member.server, service: {} as Server["service"], access: { ...noUsers, awaitLogin } };
+  const server = { ...member.server, readiness: {} as Server["readiness"], access: { ...noUsers, awaitLogin } };
   const handlers = guardAccess(server, watchService(server, member.options));
   // The second one shows that the memory of the first one is free again.
   for (const call of [openWatch(handlers), openWatch(handlers)]) {
@@ -70,10 +70,10 @@ test("requests that wait for a login are kept up to a limit, and sent afterwards
 
 test("a member that cannot serve sends away a call whose login it lacks", () => {
   const member = createFakeMember();
-  const service = { refusal: errors.noLeader } as Server["service"];
+  const readiness = { refusal: errors.noLeader } as Server["readiness"];
   const server = {
     ...member.server,
-    service,
+    readiness,
     access: { ...noUsers, awaitLogin: () => new Promise<void>(() => undefined) },
   };
   expect(openWatch(guardAccess(server, watchService(server, member.options))).ended).toBe(errors.noLeader);

@@ -29,10 +29,10 @@ beforeEach(() => {
   caughtUp = Promise.resolve();
 });
 
-function call(notServingReason?: object): FakeCall<SnapshotRequest, SnapshotResponse> {
+function call(stall?: object): FakeCall<SnapshotRequest, SnapshotResponse> {
   const server = {
     state: {},
-    service: { notServingReason },
+    readiness: { stall },
     status: () => ({ leader }),
     readBarrier: (limits: CallLimits) => withLimits(env, caughtUp, limits),
     versions: () => ({ storage: "3.6.0" }),

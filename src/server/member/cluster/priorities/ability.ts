@@ -40,8 +40,8 @@ export class Ability {
   }
 
   #updateHealth(): void {
-    const { env, config, stalls, raft, memberId } = this.#replicator;
-    const isFast = this.#appliesInTime && stalls.isFit && stalls.worstMs < config.electionMs;
+    const { env, config, fitness, raft, memberId } = this.#replicator;
+    const isFast = this.#appliesInTime && fitness.isFit && fitness.worstMs < config.electionMs;
     const mayCampaign = isVoter(raft, memberId) && !raft.isBehind && lostEntries(raft) === undefined;
     const isHealthy = this.#isServing() && isFast && mayCampaign && env.now() >= this.#declinesUntil;
     this.#healthySince = isHealthy ? (this.#healthySince ?? env.now()) : undefined;

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { ServiceCheck } from "../../../../src/server/member/readiness/service-check.ts";
-import { ECHO } from "../../../../src/server/member/readiness/service-questions.ts";
+import { ReadinessCheck } from "../../../../src/server/member/readiness/readiness-check.ts";
+import { ECHO } from "../../../../src/server/member/readiness/readiness-questions.ts";
 import { PeerCallError, type PeerRequest } from "../../../../src/server/peer/transport.ts";
 import type { Replicator } from "../../../../src/server/replication/replicator.ts";
 import { Scope } from "../../../../src/server/replication/scope.ts";
@@ -29,7 +29,7 @@ function follower(peers: Peers) {
     return { status: 200, headers: {}, body: Buffer.from(JSON.stringify(answer)) };
   };
   const machine = Object.assign(world, { appliedIndex: 0, stable: 1, before: { index: 0 }, entries: [], worstMs: 0 });
-  const check = new ServiceCheck({
+  const check = new ReadinessCheck({
     env,
     scope: new Scope(env),
     log: silent,
@@ -37,7 +37,7 @@ function follower(peers: Peers) {
     config: { electionMs: 1_000, heartbeatMs: 100 },
     electionMs: 1_000,
     role: world,
-    stalls: world,
+    fitness: world,
     machine: world,
     raft: { voters: [1n, 2n, 3n], log: world },
     withdrawn: new AbortController().signal,
@@ -60,7 +60,7 @@ function follower(peers: Peers) {
       if (hasLeader && world.answersReads) for (const resolve of reads.splice(0)) resolve();
       await env.settle();
     }
-    return [check.notServingReason?.cause, check.absence === undefined ? "keeps" : "sends away"];
+    return [check.stall?.cause, check.sendingAway === undefined ? "keeps" : "sends away"];
   };
   return { world, machine, pace, questions, check, after };
 }
@@ -98,18 +98,18 @@ test("a slow member keeps its clients and stays ready, until its calls time out"
   world.answersReads = false;
   pace.isSlow = true;
   expect(await after(6_000)).toEqual(["behind", "keeps"]);
-  expect(check.whyUnready).toBeUndefined();
+  expect(check.whyNotReady).toBeUndefined();
   expect(await after(2_000)).toEqual(["behind", "sends away"]);
-  expect(check.whyUnready).toBeDefined();
+  expect(check.whyNotReady).toBeDefined();
 });
 
 test("a member whose disk is as slow as those of its peers stays ready, until its writes time out", async () => {
   const { world, check, after } = follower("not serving");
   world.diskMs = 2_900;
   expect(await after(10_000)).toEqual(["disk", "keeps"]);
-  expect(check.whyUnready).toBeUndefined();
+  expect(check.whyNotReady).toBeUndefined();
   world.diskMs = 7_000;
-  expect(check.whyUnready).toBe("the disk of this member is too slow");
+  expect(check.whyNotReady).toBe("the disk of this member is too slow");
 });
 
 test("between two slow writes, a member does not tell its peers that it serves", async () => {
@@ -129,7 +129,7 @@ test.each([
   const { world, check, after } = follower(peers);
   Object.assign(world, FAULTS[cause]);
   await after(3_000);
-  expect(check.absence).toMatchObject({ error: { message }, isStuck: true, forwardsRenewals: forwards });
+  expect(check.sendingAway).toMatchObject({ error: { message }, isStuck: true, forwardsRenewals: forwards });
   expect(check.refusal).toBeUndefined();
 });
 
@@ -141,7 +141,7 @@ test("after a relapse, a member waits before it takes its clients back, but is n
     world.diskMs = 0;
     expect((await after(300))[1]).toBe(expected);
   }
-  expect(check.absence?.isStuck).toBe(false);
+  expect(check.sendingAway?.isStuck).toBe(false);
   expect(await after(5_000)).toEqual([undefined, "keeps"]);
 });
 
@@ -186,14 +186,14 @@ test("an open question from an earlier fault does not make the leader count as s
   await after(500);
   Object.assign(world, { answersReads: false, diskMs: 3_000 });
   expect(await after(4_000)).toEqual(["disk", "sends away"]);
-  expect(check.absence?.forwardsRenewals).toBe(true);
+  expect(check.sendingAway?.forwardsRenewals).toBe(true);
 });
 
 test("a follower asks a leader that it hears only once, and counts it as silent meanwhile", async () => {
   const { world, questions, check, after } = follower("silent");
   world.answersReads = false;
   expect(await after(8_000)).toEqual(["behind", "sends away"]);
-  expect(check.absence?.forwardsRenewals).toBe(false);
+  expect(check.sendingAway?.forwardsRenewals).toBe(false);
   expect(questions.filter((id) => id === 2n)).toHaveLength(1);
   expect(questions.filter((id) => id === 3n).length).toBeGreaterThan(3);
 });

@@ -8,22 +8,22 @@ import type { Replicator } from "../../replication/replicator.ts";
 const ECHO_BYTES = 12_000;
 const ECHO_BODY = Buffer.alloc(ECHO_BYTES, ".");
 
-export interface ServiceAnswer {
+export interface ServesAnswer {
   readonly member: string;
   readonly serves: boolean;
 }
 
-const isServiceAnswer = shape<ServiceAnswer>({ member: text, serves: flag });
+const isServesAnswer = shape<ServesAnswer>({ member: text, serves: flag });
 
 const limits = { maxResponseBytes: ECHO_BYTES };
 
-export const SERVICE: Question<ServiceAnswer> = {
+export const SERVES: Question<ServesAnswer> = {
   method: "GET",
   path: "/quorate/service",
   // Clients wait for this answer, and a round trip that was measured across an outage is far too long.
   timeoutMs: (electionMs) => electionMs,
   limits,
-  read: ({ body }) => parseAs(isServiceAnswer, body),
+  read: ({ body }) => parseAs(isServesAnswer, body),
   authorOf: ({ member }) => member,
 };
 
@@ -39,12 +39,12 @@ export const ECHO: UntimedQuestion<Buffer> = {
 export type NoAnswer = "down" | "unknown";
 
 /** A "foreign" peer belongs to another cluster or timeline. */
-export async function askService(
+export async function askWhetherServes(
   replicator: Replicator,
   id: bigint,
-  timeoutMs = SERVICE.timeoutMs(replicator.electionMs),
-): Promise<ServiceAnswer | NoAnswer | "foreign" | "unsupported"> {
-  const outcome = await askAndAbort(replicator, id, SERVICE, { timeoutMs });
+  timeoutMs = SERVES.timeoutMs(replicator.electionMs),
+): Promise<ServesAnswer | NoAnswer | "foreign" | "unsupported"> {
+  const outcome = await askAndAbort(replicator, id, SERVES, { timeoutMs });
   if (outcome.kind === "unsupported") return outcome.kind;
   if (outcome.kind === "answered") return outcome.answer;
   if (outcome.kind === "silent" && outcome.error instanceof ForeignPeerError) return "foreign";

@@ -1,4 +1,4 @@
-/** The answers of a member that cannot serve a request yet. */
+/** The placeholder answers at the client port until the member can serve a request. It only tells the member's state. */
 import { rpcs } from "../../../proto/generated/services.ts";
 import { Code, NotReady } from "../../api/errors.ts";
 import { type AnyHandler, type Rpc, stream, unary } from "../../api/rpc.ts";
@@ -8,7 +8,7 @@ import { splitTarget } from "./request-target.ts";
 import { type PlainHandler, textAnswer } from "./rpc/plain-http.ts";
 
 /** The member is alive, so that no probe ends it. It has no metrics, because alert rules must count it as down. */
-export function absentRoutes(state: MemberState): PlainHandler {
+export function placeholderRoutes(state: MemberState): PlainHandler {
   return async ({ target }) => {
     const [path] = splitTarget(target);
     if (/^\/livez(\/|$)/.test(path)) return textAnswer(200, "ok\n");
@@ -19,7 +19,7 @@ export function absentRoutes(state: MemberState): PlainHandler {
   };
 }
 
-export function absentServices(state: MemberState): AnyHandler[] {
+export function placeholderServices(state: MemberState): AnyHandler[] {
   const refuse = (): never => {
     throw new NotReady(Code.Unavailable, `etcdserver: ${stateText(state)}`);
   };

@@ -6,17 +6,17 @@ interface Sample {
   readonly blockedMs: number;
 }
 
-/** In election timeouts. A member remembers its trouble for this long, because a slow disk seems sound between two writes. */
-export const TROUBLE_MEMORY = 5;
+/** In election timeouts. A member stays unfit for this long, because a slow disk seems sound between two writes. */
+export const FAULT_MEMORY = 5;
 
-/** Measures how long this member has recently waited for its disk. */
-export class StallDetector {
+/** Measures how long this member has recently waited for its disk, and knows whether the member is fit to lead. */
+export class Fitness {
   readonly #env: Env;
   readonly #heartbeatMs: number;
   readonly #electionMs: number;
   /** Oldest first. */
   readonly #samples: Sample[] = [];
-  #troubledAt = Number.NEGATIVE_INFINITY;
+  #faultAt = Number.NEGATIVE_INFINITY;
 
   constructor(env: Env, { heartbeatMs, electionMs }: { readonly heartbeatMs: number; readonly electionMs: number }) {
     this.#env = env;
@@ -33,8 +33,8 @@ export class StallDetector {
     const blockedMs = lateMs > this.#heartbeatMs ? lateMs : 0;
     const diskMs = writingSince === undefined ? 0 : at - writingSince - this.#blockedSince(writingSince) - blockedMs;
     this.#samples.push({ at, diskMs, blockedMs });
-    while ((this.#samples[0]?.at ?? at) < at - TROUBLE_MEMORY * this.#electionMs) this.#samples.shift();
-    if (this.isDiskSlow) this.troubled();
+    while ((this.#samples[0]?.at ?? at) < at - FAULT_MEMORY * this.#electionMs) this.#samples.shift();
+    if (this.isDiskSlow) this.markUnfit();
   }
 
   get isDiskSlow(): boolean {
@@ -46,14 +46,14 @@ export class StallDetector {
     return this.#samples.at(-1)?.diskMs ?? 0;
   }
 
-  /** For trouble that this class does not measure. */
-  troubled(): void {
-    this.#troubledAt = this.#env.now();
+  /** For a fault that this class does not measure. */
+  markUnfit(): void {
+    this.#faultAt = this.#env.now();
   }
 
-  /** Whether there was no trouble for as long as samples count. */
+  /** Whether there was no fault for as long as samples count. */
   get isFit(): boolean {
-    return this.#env.now() - this.#troubledAt > TROUBLE_MEMORY * this.#electionMs;
+    return this.#env.now() - this.#faultAt > FAULT_MEMORY * this.#electionMs;
   }
 
   get worstMs(): number {

@@ -2,19 +2,19 @@ import { hasSilentLeader } from "../../../../raft/election.ts";
 import { NONE, type SoftState } from "../../../../raft/types.ts";
 import { hasRun } from "../../../../storage/stored-json.ts";
 import type { CallLimits } from "../../../api/call-limits.ts";
-import type { NotServingCause, NotServingReason } from "../../../api/condition.ts";
+import type { Stall, StallCause } from "../../../api/condition.ts";
 import { DATA_LOST } from "../../../api/data-lost.ts";
 import { CannotServe, errors, SentAway } from "../../../api/errors.ts";
 import { hexId } from "../../../api/ids.ts";
 import { requestTimeoutMs } from "../../config/config.ts";
+import { FAULT_MEMORY } from "../../replication/fitness.ts";
 import type { Part } from "../../replication/part.ts";
 import type { Replicator } from "../../replication/replicator.ts";
-import { TROUBLE_MEMORY } from "../../replication/stall-detector.ts";
 import { OtherVoters } from "./other-voters.ts";
 import { type Reach, testReach } from "./reach.ts";
 import { ReadProbe } from "./read-probe.ts";
+import { echoes, type ServesAnswer } from "./readiness-questions.ts";
 import { ReplicationWatch } from "./replication-watch.ts";
-import { echoes, type ServiceAnswer } from "./service-questions.ts";
 import { type StartingData, StartWithoutQuorum } from "./start-without-quorum.ts";
 
 /**
@@ -22,7 +22,7 @@ import { type StartingData, StartWithoutQuorum } from "./start-without-quorum.ts
  */
 export const STUCK_AFTER = 2.5;
 
-const TEXTS: Record<NotServingCause, string> = {
+const TEXTS: Record<StallCause, string> = {
   "no leader": "no leader",
   disk: "the disk of this member is too slow",
   "full disk": "the disk of this member is full",
@@ -35,8 +35,8 @@ const TEXTS: Record<NotServingCause, string> = {
 const NO_LEADER = new SentAway(errors.noLeader.code, errors.noLeader.message);
 const NO_PROGRESS = new SentAway(errors.noProgress.code, errors.noProgress.message);
 
-/** The time in which a member sends away the clients that can move. All other clients wait, as with etcd. */
-export interface Absence {
+/** From when it is stuck until it has recovered, a member sends away the clients that can move. All other clients wait, as with etcd. */
+export interface SendingAway {
   /** The answer to the calls of those clients. */
   readonly error: SentAway;
   /** False if the peers are silent. All members may then have lost each other. */
@@ -48,13 +48,13 @@ export interface Absence {
 }
 
 /**
- * Decides whether this member can do the work of its clients. It judges by progress, because heartbeats also cross a link that
+ * Decides whether this member is stalled or stuck (docs/faults.md). It judges by progress, because heartbeats also cross a link that
  * carries nothing else. /readyz, the doctor, the resignation and the refusal of calls all follow this decision.
  */
-export class ServiceCheck implements Part {
+export class ReadinessCheck implements Part {
   /** The answer to all calls that need the cluster, if the member has withdrawn or is a replica that starts during a partition. */
   refusal: CannotServe | undefined;
-  absence: Absence | undefined;
+  sendingAway: SendingAway | undefined;
   /** Defined while this member leads. */
   replication: ReplicationWatch | undefined;
   readonly #probe: ReadProbe;
@@ -65,11 +65,11 @@ export class ServiceCheck implements Part {
   readonly #awayListeners = new Set<(refusal: SentAway) => void>();
   #isReady = false;
   #tickedAt: number;
-  #doubtedAt = Number.NEGATIVE_INFINITY;
+  #unsettledAt = Number.NEGATIVE_INFINITY;
   #othersServedAt = Number.NEGATIVE_INFINITY;
   #others: OtherVoters | undefined;
   /** Why the member sends clients away. */
-  #cause: NotServingCause | undefined;
+  #cause: StallCause | undefined;
   #recoveredAt = Number.NEGATIVE_INFINITY;
   /** A member that is stuck again soon after a recovery takes its clients back only after a time with progress. */
   #isRelapse = false;
@@ -85,8 +85,8 @@ export class ServiceCheck implements Part {
     replicator.withdrawn.addEventListener("abort", () => this.#withdrawn());
   }
 
-  /** Why this member cannot do the work of its clients. A member that starts or has withdrawn says that with its state. */
-  get notServingReason(): NotServingReason | undefined {
+  /** Defined while this member is stalled. A member that starts or has withdrawn says that with its state. */
+  get stall(): Stall | undefined {
     if (!this.#isReady || this.#replicator.withdrawn.aborted) return undefined;
     const cause = this.#causeAfter(this.#stuckAfterMs) ?? this.#cause;
     return cause && { cause, text: TEXTS[cause], peers: this.#peersBehind(cause).map(hexId) };
@@ -98,11 +98,11 @@ export class ServiceCheck implements Part {
   }
 
   /** Why /readyz fails. A member that is only slow stays ready, because all members may be just as slow. */
-  get whyUnready(): string | undefined {
-    const { notServingReason } = this;
+  get whyNotReady(): string | undefined {
+    const { stall } = this;
     const failsCalls = this.#msUntilCallsFail <= 0;
-    const isUnready = this.absence !== undefined || notServingReason?.cause === "no leader" || failsCalls;
-    return isUnready ? notServingReason?.text : undefined;
+    const failsProbe = this.sendingAway !== undefined || stall?.cause === "no leader" || failsCalls;
+    return failsProbe ? stall?.text : undefined;
   }
 
   /** See `ReadProbe.uncommittedMs`. */
@@ -162,15 +162,15 @@ export class ServiceCheck implements Part {
     else if (this.#restartsWithoutLeader) this.#decideAtStart();
   }
 
-  /** Serves SERVICE. */
-  answer(): ServiceAnswer {
-    const { env, config, memberId, stalls } = this.#replicator;
+  /** Serves SERVES. */
+  answer(): ServesAnswer {
+    const { env, config, memberId, fitness } = this.#replicator;
     // After an election, the new leader needs a moment to reach all members.
-    const isSettled = env.now() - this.#doubtedAt >= config.electionMs;
+    const isSettled = env.now() - this.#unsettledAt >= config.electionMs;
     const commits = this.#probe.uncommittedMs < config.electionMs;
     // Between two slow writes, a disk seems sound.
-    const isPrompt = stalls.worstMs < this.#stuckAfterMs;
-    const isPresent = this.#isReady && this.refusal === undefined && this.absence === undefined;
+    const isPrompt = fitness.worstMs < this.#stuckAfterMs;
+    const isPresent = this.#isReady && this.refusal === undefined && this.sendingAway === undefined;
     return { member: hexId(memberId), serves: isPresent && isSettled && commits && isPrompt };
   }
 
@@ -179,11 +179,11 @@ export class ServiceCheck implements Part {
   }
 
   /** What this member has been waiting for for at least that long. */
-  #causeAfter(limitMs: number): NotServingCause | undefined {
-    const { config, role, stalls } = this.#replicator;
-    const waitedMs = Math.max(stalls.diskMs, this.#probe.waitedMs, this.replication?.waitedMs ?? 0);
+  #causeAfter(limitMs: number): StallCause | undefined {
+    const { config, role, fitness } = this.#replicator;
+    const waitedMs = Math.max(fitness.diskMs, this.#probe.waitedMs, this.replication?.waitedMs ?? 0);
     if (waitedMs < limitMs) return this.#probe.backlogMs >= limitMs ? "backlog" : undefined;
-    if (stalls.diskMs >= config.electionMs) return this.#replicator.isDiskFull ? "full disk" : "disk";
+    if (fitness.diskMs >= config.electionMs) return this.#replicator.isDiskFull ? "full disk" : "disk";
     if (this.replication !== undefined && this.replication.waitedMs >= config.electionMs) return "no commit";
     // A new leader needs some time to answer.
     return role.leader === NONE || this.#probe.leaderKnownMs < config.electionMs ? "no leader" : "behind";
@@ -191,9 +191,9 @@ export class ServiceCheck implements Part {
 
   /** The time until a wait of this member reaches the timeout of its calls. */
   get #msUntilCallsFail(): number {
-    const { config, stalls } = this.#replicator;
+    const { config, fitness } = this.#replicator;
     const readMs = this.#probe.waitedMs + this.#probe.backlogMs;
-    return requestTimeoutMs(config) - Math.max(readMs, stalls.diskMs, this.replication?.waitedMs ?? 0);
+    return requestTimeoutMs(config) - Math.max(readMs, fitness.diskMs, this.replication?.waitedMs ?? 0);
   }
 
   /** A member that hears from a leader and applies entries is only slow, as long as its calls succeed. */
@@ -201,7 +201,7 @@ export class ServiceCheck implements Part {
     return Math.min(this.#stuckAfterMs - this.#probe.standstillMs, this.#msUntilCallsFail);
   }
 
-  #peersBehind(cause: NotServingCause): readonly bigint[] {
+  #peersBehind(cause: StallCause): readonly bigint[] {
     const { role, memberId } = this.#replicator;
     if (cause === "disk" || cause === "full disk" || cause === "backlog") return [];
     if (cause === "no commit") return this.replication?.lateVoters ?? [];
@@ -227,12 +227,12 @@ export class ServiceCheck implements Part {
   #decide(): void {
     const { env, config, role, withdrawn } = this.#replicator;
     if (withdrawn.aborted) return;
-    const doubt = this.#causeAfter(config.electionMs);
-    if (doubt !== undefined || role.leader === NONE) this.#doubtedAt = env.now();
+    const delay = this.#causeAfter(config.electionMs);
+    if (delay !== undefined || role.leader === NONE) this.#unsettledAt = env.now();
     // The question may take an election timeout. A member that is only slow asks nothing, because its link may be full.
-    const isNearlyStuck = doubt !== undefined && this.#msUntilStuck <= config.electionMs;
+    const isNearlyStuck = delay !== undefined && this.#msUntilStuck <= config.electionMs;
     // A leader that commits nothing keeps its clients in any case, so it need not ask.
-    if ((!isNearlyStuck || doubt === "no commit") && this.absence === undefined) {
+    if ((!isNearlyStuck || delay === "no commit") && this.sendingAway === undefined) {
       this.#others = undefined;
       return;
     }
@@ -248,16 +248,16 @@ export class ServiceCheck implements Part {
     const hasNewLeader = cause === "no leader" && role.leader !== NONE;
     if (isFutile) this.#serveAgain();
     else if (cause === undefined) void this.#recover();
-    else if (haveBetter && !(hasNewLeader && this.absence === undefined)) this.#sendClientsAway(cause);
+    else if (haveBetter && !(hasNewLeader && this.sendingAway === undefined)) this.#sendClientsAway(cause);
   }
 
-  #sendClientsAway(cause: NotServingCause): void {
+  #sendClientsAway(cause: StallCause): void {
     const { env, role, isLeader, proposals, reads } = this.#replicator;
-    const before = this.absence;
+    const before = this.sendingAway;
     const error = role.leader === NONE ? NO_LEADER : NO_PROGRESS;
     const hasServingPeer = this.#others?.doServe === true;
     const forwardsRenewals = role.leader !== NONE && !isLeader && this.#others?.answers(role.leader) === true;
-    this.absence = { error, hasServingPeer, isStuck: true, forwardsRenewals };
+    this.sendingAway = { error, hasServingPeer, isStuck: true, forwardsRenewals };
     this.#stuckAt = env.now();
     this.#leave(cause);
     const isWorse = before?.isStuck !== true || (before.forwardsRenewals && !forwardsRenewals);
@@ -268,12 +268,12 @@ export class ServiceCheck implements Part {
     for (const listener of [...this.#awayListeners]) listener(error);
   }
 
-  #leave(cause: NotServingCause): void {
+  #leave(cause: StallCause): void {
     const { env, config, log } = this.#replicator;
     const isNew = this.#cause === undefined;
     this.#cause = cause;
     if (!isNew) return;
-    this.#isRelapse = env.now() - this.#recoveredAt < TROUBLE_MEMORY * config.electionMs;
+    this.#isRelapse = env.now() - this.#recoveredAt < FAULT_MEMORY * config.electionMs;
     const fields = { reason: TEXTS[cause], peers: this.#peersBehind(cause).map(hexId) };
     log.warn(fields, "this member cannot serve, and sends its clients to the other members");
   }
@@ -281,17 +281,17 @@ export class ServiceCheck implements Part {
   /** Reads are small, so they succeed on a link on which the next large write would be stuck again. */
   async #recover(): Promise<void> {
     const { env, config, isLeader, role } = this.#replicator;
-    if (this.absence === undefined) return;
-    if (this.absence.isStuck)
-      this.absence = { ...this.absence, error: NO_PROGRESS, isStuck: false, forwardsRenewals: true };
-    const { absence } = this;
+    if (this.sendingAway === undefined) return;
+    if (this.sendingAway.isStuck)
+      this.sendingAway = { ...this.sendingAway, error: NO_PROGRESS, isStuck: false, forwardsRenewals: true };
+    const { sendingAway } = this;
     const mustWait =
-      this.#isRelapse && this.#others?.doServe && env.now() - this.#stuckAt < TROUBLE_MEMORY * config.electionMs;
+      this.#isRelapse && this.#others?.doServe && env.now() - this.#stuckAt < FAULT_MEMORY * config.electionMs;
     if (mustWait || this.#isTestingLink) return;
     this.#isTestingLink = true;
     const isSound = isLeader || (await echoes(this.#replicator, role.leader, this.#stuckAfterMs));
     this.#isTestingLink = false;
-    if (this.absence !== absence || this.#replicator.role.leader !== role.leader) return;
+    if (this.sendingAway !== sendingAway || this.#replicator.role.leader !== role.leader) return;
     if (isSound) {
       this.#recoveredAt = env.now();
       this.#serveAgain();
@@ -301,13 +301,13 @@ export class ServiceCheck implements Part {
   #serveAgain(): void {
     if (this.#cause === undefined) return;
     this.#cause = undefined;
-    this.absence = undefined;
+    this.sendingAway = undefined;
     this.#replicator.log.info({}, "this member no longer sends its clients away");
   }
 
   #withdrawn(): void {
     const { withdrawn, machine } = this.#replicator;
-    this.absence = undefined;
+    this.sendingAway = undefined;
     // The only member of a cluster has nowhere to send its clients, and they must see the reason.
     if (withdrawn.reason === DATA_LOST && machine.cluster.members().length === 1) return;
     this.#refuse(new CannotServe(withdrawn.reason.code, withdrawn.reason.message));

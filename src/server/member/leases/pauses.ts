@@ -2,36 +2,36 @@ import type { Env } from "../../../platform/env.ts";
 import type { Config } from "../../config/config.ts";
 
 /**
- * A stall begins when `awake` was not called for this many heartbeat intervals. The limit must be low: if the event loop is blocked
+ * A pause begins when `awake` was not called for this many heartbeat intervals. The limit must be low: if the event loop is blocked
  * again and again, a renewal that its client sends after an earlier response needs several blocks to reach the leader.
  */
-const STALLED_HEARTBEATS = 2;
+const PAUSED_HEARTBEATS = 2;
 
-interface Stall {
+interface Pause {
   readonly beganAt: number;
   readonly endedAt: number;
 }
 
 /**
- * Delays the expiry of leases on a leader that stalls, for example during SIGSTOP or on a hanging disk. Renewals then wait unread.
+ * Delays the expiry of leases on a leader that pauses, for example during SIGSTOP or on a hanging disk. Renewals then wait unread.
  *
- * A lease that runs out during a stall, or within an election timeout after it, expires an election timeout after that stall.
- * A stall that begins after the lease has run out does not delay it. So dead leases also end on a leader that stalls again and again.
+ * A lease that runs out during a pause, or within an election timeout after it, expires an election timeout after that pause.
+ * A pause that begins after the lease has run out does not delay it. So dead leases also end on a leader that pauses again and again.
  */
-export class Stalls {
+export class Pauses {
   readonly #clock: Env;
   readonly #env: Env;
   readonly #allowedMs: number;
   readonly #electionMs: number;
   #awakeAt: number;
-  /** The stalls that have ended within the last election timeout, oldest first. */
-  #recent: Stall[] = [];
+  /** The pauses that have ended within the last election timeout, oldest first. */
+  #recent: Pause[] = [];
 
-  /** Leases follow `clock`, and stalls are measured by `env`. */
+  /** Leases follow `clock`, and pauses are measured by `env`. */
   constructor(clock: Env, env: Env, { heartbeatMs, electionMs }: Pick<Config, "heartbeatMs" | "electionMs">) {
     this.#clock = clock;
     this.#env = env;
-    this.#allowedMs = STALLED_HEARTBEATS * heartbeatMs;
+    this.#allowedMs = PAUSED_HEARTBEATS * heartbeatMs;
     this.#electionMs = electionMs;
     this.#awakeAt = env.now();
   }
@@ -55,7 +55,7 @@ export class Stalls {
   expiryNow(): number {
     const now = this.#env.now();
     const upTo = Math.min(now, this.#recent[0]?.beganAt ?? this.#awakeAt + this.#allowedMs);
-    // A pause between two readings of the same clock would make the result jump by the length of that pause.
+    // A delay between two readings of the same clock would make the result jump by the length of that delay.
     return this.#clock === this.#env ? upTo : upTo + this.#clock.now() - now;
   }
 }
