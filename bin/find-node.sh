@@ -1,5 +1,5 @@
-# Prints the path of a Node that is new enough, or says what to do and exits with 1. start.sh reads this file in a subshell
-# if PATH has no such Node, as under cron. It uses the variables and functions of bin/quorate.
+# Prints the path of the Node that built the program, or says what to do and exits with 1. start.sh reads this file in a subshell
+# if PATH has no Node that is new enough, as under cron. It uses the variables and functions of bin/quorate.
 # shellcheck shell=sh disable=SC2154
 
 needed="Node $q_major.$q_minor or newer"
@@ -32,39 +32,18 @@ is_protected() {
   done
 }
 
-# The Node that has built this clone (scripts/build/stamp.mjs), and the one beside a global installation of npm.
+# scripts/build/stamp.mjs has noted the Node that built this clone.
 builder=
 [ ! -r "$root/dist/node-path" ] || read -r builder <"$root/dist/node-path"
-installer=
-case $root in */lib/node_modules/*) installer=${root%%/lib/node_modules/*}/bin/node ;; esac
-
-home=${HOME:-/nonexistent}
-data=${XDG_DATA_HOME:-$home/.local/share}
-skipped=
-for file in "$builder" "$installer" \
-  "${NVM_DIR:-$home/.nvm}"/versions/node/*/bin/node "$home"/.config/nvm/versions/node/*/bin/node \
-  "${N_PREFIX:-$home/n}"/bin/node \
-  "${FNM_DIR:-$data/fnm}"/node-versions/*/installation/bin/node "$home"/.fnm/node-versions/*/installation/bin/node \
-  "$home/Library/Application Support"/fnm/node-versions/*/installation/bin/node \
-  "${VOLTA_HOME:-$home/.volta}"/tools/image/node/*/bin/node \
-  "${ASDF_DATA_DIR:-$home/.asdf}"/installs/nodejs/*/bin/node \
-  "${MISE_DATA_DIR:-$data/mise}"/installs/node/*/bin/node \
-  "${NODENV_ROOT:-$home/.nodenv}"/versions/*/bin/node \
-  "${PNPM_HOME:-$data/pnpm}"/node "$home"/.local/bin/node "$home"/.nix-profile/bin/node \
-  /usr/local/bin/node /usr/bin/node /usr/local/n/versions/node/*/bin/node /usr/local/lib/nodejs/*/bin/node \
-  /opt/node*/bin/node /opt/homebrew/bin/node /home/linuxbrew/.linuxbrew/bin/node /opt/local/bin/node \
-  /snap/node/current/bin/node /run/current-system/sw/bin/node; do
-  case $file in /*) [ -f "$file" ] || continue ;; *) continue ;; esac
-  real=$(readlink -f "$file")
-  if ! is_protected "$file" || ! is_protected "$real"; then
-    skipped="${skipped}quorate: skipped $file, because another user could replace it
-"
+if [ -f "$builder" ]; then
+  real=$(readlink -f "$builder")
+  if ! is_protected "$builder" || ! is_protected "$real"; then
+    echo "quorate: skipped $builder, because another user could replace it" >&2
   elif q_try "$real"; then
     printf '%s\n' "$real"
     exit 0
   fi
-done
+fi
 
-printf '%s' "$skipped" >&2
-echo "quorate: found no $needed on PATH or in the usual folders. Install it, or set QUORATE_NODE to its path" >&2
+echo "quorate: found no $needed on PATH. Install it, or set QUORATE_NODE to its path" >&2
 exit 1

@@ -61,6 +61,13 @@ function node(place: string, version = NEW): string {
   return write(join(home, place), `#!/bin/sh\n${ask}\nUSED=$0 exec "${process.execPath}" "$@"\n`);
 }
 
+/** Installs a Node as the one that has built the program. */
+function builder(place: string, version = NEW): string {
+  const file = node(place, version);
+  write(join(root, "dist/node-path"), `${file}\n`);
+  return file;
+}
+
 function start(env: Record<string, string> = {}, words = ["get", "k"], file = program) {
   return spawnSync(file, words, { encoding: "utf8", cwd: home, env: { HOME: home, PATH: join(home, "path"), ...env } });
 }
@@ -88,26 +95,20 @@ describe("the search for Node", () => {
     expect(used({ PATH })).toBe(join(home, "b/node"));
   });
 
-  test.each([
-    "prefix/bin/node",
-    ".nvm/versions/node/v900/bin/node",
-    "n/bin/node",
-    ".local/share/fnm/node-versions/v900/installation/bin/node",
-    ".volta/tools/image/node/900/bin/node",
-    ".asdf/installs/nodejs/900/bin/node",
-    ".local/share/mise/installs/node/900/bin/node",
-    ".nodenv/versions/900/bin/node",
-  ])("finds %s", (place) => {
-    node("path/node", "18.0.0");
-    node(".nvm/versions/node/v18/bin/node", "18.0.0");
-    const file = node(place);
-    expect(used()).toBe(file);
+  test("looks in no other folder", () => {
+    const others = [node("prefix/bin/node"), node(".nvm/versions/node/v900/bin/node")];
+    const stderr = "quorate: found no Node 900.19 or newer on PATH. Install it, or set QUORATE_NODE to its path\n";
+    expect(start()).toMatchObject({ status: 1, stderr });
+    rmSync(builder("removed/node"));
+    expect(start()).toMatchObject({ status: 1, stderr });
+    builder("old/node", "18.0.0");
+    expect(start()).toMatchObject({ status: 1, stderr });
+    expect(others.filter(wasAsked)).toEqual([]);
   });
 
-  test("prefers the Node of the build, also for a member", () => {
-    node("n/bin/node");
-    const file = node("any where/node");
-    write(join(root, "dist/node-path"), `${file}\n`);
+  test("uses the Node of the build if PATH has none that is new enough, also for a member", () => {
+    node("path/node", "18.0.0");
+    const file = builder("any where/node");
     expect(report({}, ["--name", "a b"])).toMatchObject({
       env: { USED: file },
       flags: ["--no-warnings"],
@@ -131,18 +132,21 @@ describe("the search for Node", () => {
     ["n/bin", 0o1777],
     ["n", 0o777],
   ])("never runs a Node if all users can write to %s (%i)", (place, mode) => {
-    const file = node("n/bin/node");
+    const file = builder("n/bin/node");
     mkdirSync(join(home, "prefix/bin"), { mode: 0o755 });
     symlinkSync(file, join(home, "prefix/bin/node"));
     chmodSync(join(home, place), mode);
-    const { status, stderr } = start();
-    expect(stderr).toContain(`quorate: skipped ${file}, because another user could replace it\n`);
-    expect(stderr).toMatch(/found no Node 900.19 or newer .* set QUORATE_NODE to its path\n$/);
-    expect([status, wasAsked(file)]).toEqual([1, false]);
+    for (const path of [file, join(home, "prefix/bin/node")]) {
+      write(join(root, "dist/node-path"), `${path}\n`);
+      const { status, stderr } = start();
+      expect(stderr).toContain(`quorate: skipped ${path}, because another user could replace it\n`);
+      expect(stderr).toMatch(/found no Node 900.19 or newer .* set QUORATE_NODE to its path\n$/);
+      expect([status, wasAsked(file)]).toEqual([1, false]);
+    }
   });
 
   test.runIf(process.getuid?.() === 0)("never runs a Node that another user owns, or whose group can write", () => {
-    const file = node("n/bin/node");
+    const file = builder("n/bin/node");
     chownSync(dirname(file), 4_321, 0);
     expect(start().stderr).toContain(`skipped ${file}`);
     chownSync(dirname(file), 0, 4_321);
