@@ -26,7 +26,7 @@ export function encodeBlock(
   to: number,
   minSaving: number,
 ): Buffer {
-  const compressed = minSaving < 1 ? compress?.(values) : undefined;
+  const compressed = minSaving < 1 ? compress(values) : undefined;
   const body = compressed !== undefined && compressed.length < values.length * (1 - minSaving) ? compressed : values;
   out.set(body, HEADER_BYTES);
   let end = HEADER_BYTES + body.length;
@@ -95,11 +95,11 @@ export function copyOutline(blocks: Buffer, from: number, to: Buffer, at: number
   return copy(blocks, end - count, count, to, copy(blocks, from, HEADER_BYTES, to, at));
 }
 
-/** Whether these values give a block with this checksum. Without compression, that cannot be ruled out. */
+/** Whether these values give a block with this checksum. */
 export function mayHaveChecksum(checksum: number, values: Buffer, rows: RowIndex, from: number, to: number): boolean {
   const out = Buffer.allocUnsafeSlow(maxBlockBytes(values.length, to - from));
   const matches = (minSaving: number) => checksumOf(encodeBlock(out, values, rows, from, to, minSaving)) === checksum;
-  return compress === undefined || matches(0) || matches(1);
+  return matches(0) || matches(1);
 }
 
 function bodyOf(block: Buffer): Buffer {

@@ -3,7 +3,6 @@ import { describe, expect, test } from "vitest";
 import type { Backend, BackendSnapshot } from "../../storage/backend.ts";
 import { MemoryDisk } from "../../storage/disk/memory-disk.ts";
 import { revisionKey, tombstoneKey } from "../../storage/schema.ts";
-import { compress, uncompressByLoops } from "../../storage/snappy.ts";
 import { openLevelBackend } from "../../storage/store/level-backend.ts";
 import { openMemoryStore } from "../../storage/store/memory-store.ts";
 import type { StoreOptions } from "../../storage/store/segment-store.ts";
@@ -196,17 +195,4 @@ test("stagedBytes includes a running flush, which allows no second one", async (
   expect(store.stagedBytes / 11_000).toBeCloseTo(1, 1);
   await flush;
   expect(store.stagedBytes / 1_000).toBeCloseTo(1, 1);
-});
-
-test("uncompressByLoops reads what the native module writes", () => {
-  const random = createRandom(1);
-  for (let round = 0; round < 300; round++) {
-    const parts = [Buffer.alloc(0)] as Buffer[];
-    for (let count = random.below(20); count > 0; count--) {
-      const length = random.below(random.pick([5, 70, 300, 70_000]));
-      parts.push(random.pick([noise(random, length), Buffer.alloc(length, "abc"), random.pick(parts)]));
-    }
-    const bytes = Buffer.concat(parts);
-    expect(uncompressByLoops(compress?.(bytes) as Buffer).equals(bytes)).toBe(true);
-  }
 });
