@@ -19,7 +19,7 @@ describe.runIf(process.platform === "linux")("packaging/native-notices.txt", { t
     expect(status, stderr).toBe(0);
   });
 
-  test.each(["bcrypt", "crc32c", "snap", "gimli"])("the check fails if it has another version of %s", (crate) => {
+  test.each(["crc32c", "snap", "gimli"])("the check fails if it has another version of %s", (crate) => {
     const outdated = join(directoryForTest(), "notices.txt");
     writeFileSync(outdated, readFileSync(notices, "utf8").replaceAll(`* ${crate} `, `* ${crate} 9`));
     const { status, stderr } = check(outdated);
@@ -31,7 +31,7 @@ describe.runIf(process.platform === "linux")("packaging/native-notices.txt", { t
     const titles = readFileSync(notices, "utf8")
       .match(/^\* .*/gm)
       ?.join("\n");
-    for (const part of ["Rust standard library", "mimalloc/LICENSE", "blowfish", "node-addon-api"]) {
+    for (const part of ["Rust standard library", "mimalloc/LICENSE", "node-addon-api"]) {
       expect(titles).toContain(part);
     }
   });

@@ -127,7 +127,7 @@ describe("import rules (docs/architecture.md)", () => {
     expect(
       violations(
         /^src\/server\/services\//,
-        /^src\/(api|platform|server\/(services|member|state|watch|replication))\/|^proto\/|^raft\/(types|assert)\.ts$|^storage\/mvcc\/mvcc\.ts$/,
+        /^src\/(api|platform|server\/(services|member|state|watch|replication))\/|^proto\/|^raft\/(types|assert)\.ts$|^storage\/mvcc\/mvcc\.ts$|^node:buffer$/,
       ),
     ).toEqual([]);
     const joined = all.filter(

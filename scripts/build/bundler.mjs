@@ -3,7 +3,7 @@ import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { basename, join, relative, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build, transform } from "esbuild";
-import { LEFT_OUT } from "./modules.mjs";
+import { COPIED, LEFT_OUT } from "./modules.mjs";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 const MODULE_URL = 'const moduleUrl = require("node:url").pathToFileURL(__filename).href;';
@@ -77,14 +77,14 @@ async function split(folder, modules, manifest, options) {
   });
 }
 
-/** Keeps all packages as imports, and refuses those that users do not install. */
+/** Keeps all packages but COPIED as imports, and refuses those that users do not install. */
 function importPackages({ dependencies, peerDependencies }) {
   const installed = Object.keys({ ...dependencies, ...peerDependencies });
   return {
     name: "import-packages",
     setup(bundler) {
       bundler.onResolve({ filter: /^[@a-z]/ }, ({ path, kind }) => {
-        if (kind === "entry-point" || path.startsWith("node:")) return undefined;
+        if (kind === "entry-point" || path.startsWith("node:") || path.startsWith(`${COPIED}/`)) return undefined;
         if (path === "@grpc/grpc-js") return { path: "./grpc-js.js", external: true };
         if (installed.some((name) => `${path}/`.startsWith(`${name}/`))) return { path, external: true };
         return { errors: [{ text: `users do not install ${path}: add it to the dependencies` }] };

@@ -1,26 +1,30 @@
-/**
- * Decodes a text file as editors save it: UTF-8 or UTF-16, with or without a byte-order mark. Without one, the first
- * character must be ASCII, as it is in YAML. Throws an error that says where the file is not valid.
- */
+/** The console's page runs this file too. */
+import { getBOMEncoding } from "@exodus/bytes/encoding-lite.js";
+
+/** Decodes a text file: UTF-8, or UTF-16 after a byte order mark. Throws an error that names the first invalid line. */
 export function decodeText(bytes: Uint8Array): string {
-  const encoding = encodingOf(bytes);
+  const decoder = decoderOf(bytes, true);
+  let text: string;
   try {
-    return new TextDecoder(encoding, { fatal: true }).decode(bytes);
+    text = decoder.decode(bytes);
   } catch {
-    const place = encoding === "utf-8" ? `: ${firstInvalid(bytes)}` : "";
-    throw new Error(`the file is not valid ${encoding.toUpperCase()}${place}; save it as UTF-8`);
+    const line = lineOf("\ufffd", decodeLoosely(bytes));
+    throw new Error(`Line ${line} is not valid ${decoder.encoding.toUpperCase()}. Save the file in UTF-8.`);
   }
+  if (!text.includes("\0")) return text;
+  const line = lineOf("\0", text);
+  throw new Error(`Line ${line} has a zero byte, as in UTF-16 without a byte order mark. Save the file in UTF-8.`);
 }
 
-function encodingOf([first, second]: Uint8Array): "utf-8" | "utf-16le" | "utf-16be" {
-  if (first === 0xff && second === 0xfe) return "utf-16le";
-  if (first === 0xfe && second === 0xff) return "utf-16be";
-  if (first === 0 && second !== 0) return "utf-16be";
-  return second === 0 && first !== 0 ? "utf-16le" : "utf-8";
+/** Like `decodeText`, but invalid bytes become U+FFFD. Not for text that is stored. */
+export function decodeLoosely(bytes: Uint8Array): string {
+  return decoderOf(bytes, false).decode(bytes);
 }
 
-function firstInvalid(bytes: Uint8Array): string {
-  const lines = new TextDecoder().decode(bytes).split("\n");
-  const at = lines.findIndex((line) => line.includes("\ufffd"));
-  return `line ${at + 1} has a character of another encoding (${lines[at]?.trim().slice(0, 60)})`;
+function decoderOf(bytes: Uint8Array, fatal: boolean) {
+  return new TextDecoder(getBOMEncoding(bytes) ?? "utf-8", { fatal });
+}
+
+function lineOf(char: string, text: string): number {
+  return text.slice(0, text.indexOf(char)).split("\n").length;
 }

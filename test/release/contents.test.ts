@@ -42,7 +42,7 @@ test("the SBOM lists the packages of the program and of the console's page, and 
   // esbuild writes the path of each module above its code.
   const bundled = new Set(code.join().match(/(?<=\n\/\/ node_modules\/)(@[\w.-]+\/)?[\w.-]+/g));
   expect(bundled).toContain("@grpc/grpc-js");
-  const others = ["preact", "@codemirror/view", "openssl", "google/leveldb", "@node-rs/bcrypt", "koffi", "snap"];
+  const others = ["preact", "@codemirror/view", "openssl", "google/leveldb", "@node-rs/crc32", "koffi", "snap"];
   for (const name of [...bundled, ...others]) expect(names).toContain(name);
   for (const name of ["vitest", "esbuild", "postject", "@grpc/proto-loader"]) expect(names).not.toContain(name);
 

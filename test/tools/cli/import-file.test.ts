@@ -24,13 +24,7 @@ const ETCDCTL = `{"header":{"cluster_id":14841639068965178418,"revision":3},"kvs
 
 test("reads etcdctl's output in the encodings that shells write", () => {
   const wide = Buffer.from(`\ufeff${ETCDCTL}\r\n`, "utf16le");
-  const files = [
-    Buffer.from(ETCDCTL),
-    Buffer.from(`\ufeff${ETCDCTL}`),
-    wide,
-    wide.subarray(2),
-    Buffer.from(wide).swap16(),
-  ];
+  const files = [Buffer.from(ETCDCTL), Buffer.from(`\ufeff${ETCDCTL}`), wide, Buffer.from(wide).swap16()];
   const pairs = [
     { key: "\xff\0", value: "MQ==" },
     { key: "b", value: "" },

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { externalDataInterceptor, getHomeDir, parseKnownFiles } from "@smithy/core/config";
 import { codeOf } from "../../../../storage/is-error.ts";
 import { isUrl } from "../../../platform/network/is-url.ts";
-import { decodeText } from "../../../platform/text-encoding.ts";
+import { decodeLoosely } from "../../../platform/text-encoding.ts";
 import { systemAuthorities } from "../../../platform/tls/system-authorities.ts";
 
 type Section = Readonly<Record<string, string | undefined>>;
@@ -88,7 +88,8 @@ function endpointOf(
 function load(setting: string, name: string): string {
   const path = expanded(process.env[setting] || `~/.aws/${name}`);
   try {
-    const text = textOf(readFileSync(path))
+    // Invalid bytes are no error, because a comment may be in another encoding.
+    const text = decodeLoosely(readFileSync(path))
       .replace(/\r\n?/g, "\n")
       .replace(/^([ \t]*\w+)[ \t]*[=:]/gm, (_, key: string) => `${key.toLowerCase()} =`)
       .replace(/^([ \t]*\w+ =)[ \t]*(["'])([^\s"']+)\2[ \t]*$/gm, "$1 $3");
@@ -100,18 +101,9 @@ function load(setting: string, name: string): string {
   }
 }
 
-function textOf(bytes: Buffer): string {
-  try {
-    return decodeText(bytes);
-  } catch {
-    // A comment may be in another encoding.
-    return bytes.toString("latin1");
-  }
-}
-
 function readBundle(path: string | undefined): string | undefined {
   try {
-    return path && textOf(readFileSync(expanded(path)));
+    return path && decodeLoosely(readFileSync(expanded(path)));
   } catch (error) {
     throw new Error(`cannot read ${path} (${codeOf(error)}): check AWS_CA_BUNDLE, or ca_bundle of the profile`);
   }

@@ -1,7 +1,7 @@
 /** The program of the threads that hash passwords. */
 import { getPriority, platform, setPriority } from "node:os";
 import { parentPort } from "node:worker_threads";
-import { nativeBcrypt, plainBcrypt } from "./bcrypt.ts";
+import { hashPassword, matchesHash } from "./bcrypt.ts";
 
 export type PasswordTask =
   | { readonly kind: "hash"; readonly password: string; readonly cost: number }
@@ -15,9 +15,8 @@ const PRIORITY = 5;
 // Only on Linux is this the priority of the thread. Elsewhere it would be that of the whole member.
 if (platform() === "linux") setPriority(Math.max(getPriority(), PRIORITY));
 
-const bcrypt = nativeBcrypt() ?? plainBcrypt();
 parentPort?.on("message", (task: PasswordTask) => parentPort?.postMessage(resultOf(task)));
 
 function resultOf(task: PasswordTask): string | boolean {
-  return task.kind === "hash" ? bcrypt.hash(task.password, task.cost) : bcrypt.matches(task.password, task.hash);
+  return task.kind === "hash" ? hashPassword(task.password, task.cost) : matchesHash(task.password, task.hash);
 }

@@ -1,3 +1,4 @@
+import { isUtf8 } from "node:buffer";
 import { errors, GO_CLIENT_VERSION, NotReady, stoppedBeforeStart } from "../../../api/errors.ts";
 import type {
   AnyHandler,
@@ -88,7 +89,8 @@ class Admission {
     } else if (state.cluster.version === undefined) return errors.notCapable;
     const isLearner = state.cluster.member(server.memberId)?.role === "learner";
     if (isLearner && !method.isServedByLearner(request, server, context)) return errors.notSupportedForLearner;
-    if (!isUtf8(context.metadata(GO_CLIENT_VERSION))) return errors.invalidClientApiVersion;
+    const version = context.metadata(GO_CLIENT_VERSION);
+    if (version !== undefined && !isUtf8(Buffer.from(version, "latin1"))) return errors.invalidClientApiVersion;
 
     const lacksLeader = this.#leader.isMissedBy(context);
     // A client opens a stream of renewals again. Other streams get the whole time to wait, because their clients give up.
@@ -263,19 +265,5 @@ class CheckedReply implements Reply<unknown> {
 
   fail(thrown: unknown): void {
     this.#reply.fail(thrown);
-  }
-}
-
-const utf8 = new TextDecoder("utf-8", { fatal: true });
-
-/** `metadata` has one character per byte. */
-function isUtf8(metadata: string | undefined): boolean {
-  // biome-ignore lint/suspicious/noControlCharactersInRegex: the range is ASCII, which is always valid.
-  if (metadata === undefined || /^[\x00-\x7f]*$/.test(metadata)) return true;
-  try {
-    utf8.decode(Buffer.from(metadata, "latin1"));
-    return true;
-  } catch {
-    return false;
   }
 }

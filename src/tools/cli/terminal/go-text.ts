@@ -1,4 +1,5 @@
 /** Texts in the notation of Go, which etcdctl uses in its input and output. */
+import { isUtf8 } from "node:buffer";
 
 const ESCAPES: Readonly<Record<string, string>> = {
   "\x07": "\\a",
@@ -16,20 +17,18 @@ const ESCAPED = new Map(Object.entries(ESCAPES).map(([char, notation]) => [notat
 /** In a function, because V8 needs a millisecond to create the expression. */
 const isPrintable = (char: string): boolean => /^[\p{L}\p{M}\p{N}\p{P}\p{S} ]$/u.test(char);
 
-const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
-
 /** Quotes bytes as `%q` does: valid UTF-8 is readable, and all other bytes are escaped. */
 export function quoted(bytes: Uint8Array): string {
   let text = '"';
   for (let at = 0; at < bytes.length; ) {
     const length = sequenceLength(bytes[at] as number);
-    const char = decoded(bytes.subarray(at, at + length));
-    if (char === undefined) {
+    const sequence = bytes.subarray(at, at + length);
+    if (isUtf8(sequence)) {
+      text += quotedChar(Buffer.from(sequence).toString());
+      at += length;
+    } else {
       text += `\\x${hex(bytes[at] as number, 2)}`;
       at++;
-    } else {
-      text += quotedChar(char);
-      at += length;
     }
   }
   return `${text}"`;
@@ -40,14 +39,6 @@ export const quotedText = (text: string): string => quoted(Buffer.from(text));
 function sequenceLength(first: number): number {
   if (first < 0x80) return 1;
   return first >= 0xf0 ? 4 : first >= 0xe0 ? 3 : 2;
-}
-
-function decoded(bytes: Uint8Array): string | undefined {
-  try {
-    return decoder.decode(bytes);
-  } catch {
-    return undefined;
-  }
 }
 
 function quotedChar(char: string): string {

@@ -8,7 +8,7 @@ import { beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import * as pb from "../../../../proto/generated/etcdserverpb.ts";
 import { isDamage, isRestorable } from "../../../../src/server/datadir/files/damaged-data.ts";
 import { writeTimelineFile } from "../../../../src/server/datadir/timeline/timeline-file.ts";
-import { plainBcrypt } from "../../../../src/server/member/auth/bcrypt.ts";
+import { matchesHash } from "../../../../src/server/member/auth/bcrypt.ts";
 import type { Command } from "../../../../src/server/state/command.ts";
 import { CONF_STATE } from "../../../../storage/schema.ts";
 import { noise } from "../../../storage/store-fixtures.ts";
@@ -333,7 +333,7 @@ describe("authentication", () => {
   const expectProtected = async (): Promise<void> => {
     const { isAuthEnabled, root: user } = await contentOf(target);
     expect([isAuthEnabled, user?.roles.includes("root")]).toEqual([true, true]);
-    expect(plainBcrypt().matches("new secret", Buffer.from(user?.password ?? []).toString())).toBe(true);
+    expect(matchesHash("new secret", Buffer.from(user?.password ?? []).toString())).toBe(true);
   };
 
   test("a lost table gives the keys, but no open cluster", async () => {

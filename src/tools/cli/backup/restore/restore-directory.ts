@@ -7,7 +7,7 @@ import type { Config } from "../../../../server/config/config.ts";
 import { rootPasswordOf } from "../../../../server/config/root-password.ts";
 import { isLogApart } from "../../../../server/datadir/etcd/etcd-refusal.ts";
 import { hasMark, MARKS, setMark } from "../../../../server/datadir/files/markers.ts";
-import { plainBcrypt } from "../../../../server/member/auth/bcrypt.ts";
+import { hashPassword } from "../../../../server/member/auth/bcrypt.ts";
 import type { Made } from "../../../../server/recovery/restore/new-member.ts";
 import { restoreDirectory, type SourceDeps } from "../../../../server/recovery/restore/restore-directory.ts";
 import { refuseRunningMember } from "../../data/stopped-member.ts";
@@ -66,5 +66,5 @@ export function rootHashOf(flags: Flags, { initialCluster, bcryptCost }: Config)
     throw new Error("--root-password-file restores a cluster of one member: restore one, and then add the others");
   }
   const password = rootPasswordOf(path, {}, [])?.();
-  return password === undefined ? undefined : plainBcrypt().hash(password, bcryptCost);
+  return password === undefined ? undefined : hashPassword(password, bcryptCost);
 }
