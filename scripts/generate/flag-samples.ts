@@ -86,13 +86,11 @@ const LEFT_OUT: ReadonlySet<string> = new Set([
   "leader-priority",
   "stop-wait",
   "scrub-interval",
-  "rpc-transport",
   "etcd-version",
   "wal-segment-bytes",
   "adopt-etcd",
   "auto-disarm-nospace",
   "auto-compaction-before-quota",
-  "grpc-processes",
   "client-cert-allowed-cn",
 ]);
 

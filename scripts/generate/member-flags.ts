@@ -28,8 +28,6 @@ const text = `// Made by scripts/generate/member-flags.ts from src/server/config
  * The flags of a member (docs/flags.md) in camel case. A duration is text such as "1m30s", or a number of milliseconds.
  */
 export interface MemberFlags {
-${options.join("")}  /** @deprecated Has no effect. The member logs a warning. */
-  readonly grpcProcesses?: number | undefined;
-}
+${options.join("")}}
 `;
 writeGenerated("src/embed/member-flags.ts", text);

@@ -19,8 +19,6 @@ const COMMENT = /<!--[\s\S]*?-->/g;
 const LINK = /(!?)\[([^[\]]*)\]\(([^)#\s]*)(?:#([^)\s]*))?\)/g;
 /** Links with a title or with brackets in their text, definitions of references, and links in HTML. */
 const OTHER_LINK = /\]\(.*|^ *\[[^\]]+\]: .*|<(?:a|img) .*/gm;
-/** A line that keeps the anchor of a renamed heading, because released programs print it. Pages link only to headings. */
-export const FORMER_ANCHOR = /^<a id="([\w-]+)"><\/a>$/gm;
 const HAS_SCHEME = /^[a-z]+:/;
 
 const blank = (text: string): string => text.replaceAll(/[^\n]/g, " ");
@@ -95,7 +93,7 @@ export function brokenLinks(root: string, pages: readonly string[]): string[] {
       const fault = faultOf(link);
       return fault === undefined ? [] : [`${page}: ${link.markdown}: ${fault}`];
     });
-    const unchecked = proseOf(markdown).replaceAll(LINK, "").replaceAll(FORMER_ANCHOR, "").match(OTHER_LINK) ?? [];
+    const unchecked = proseOf(markdown).replaceAll(LINK, "").match(OTHER_LINK) ?? [];
     return [...dead, ...unchecked.map((text) => `${page}: ${text}: write this link as [text](path#anchor)`)];
   });
 }

@@ -192,7 +192,7 @@ export const SUITES: Readonly<Record<string, Suite>> = {
 export const ISOLATED = [
   "{chaos,client,conformance,docker,e2e,embed,explore,release,scale,scripts,stress}/*",
   "{server/archive,tools/doctor}/*",
-  "tools/cli/{audit,help,channel,program,released,restore}",
+  "tools/cli/{audit,help,channel,program,restore}",
   "server/client-port/rpc/http2/unsent-queue",
   "server/recovery/restore/salvage",
   "server/{lifecycle/runner,member/leases/lease-memory}",

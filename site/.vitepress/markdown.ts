@@ -1,18 +1,10 @@
 /** Makes VitePress read the pages as GitHub does. */
 import type { MarkdownRenderer } from "vitepress";
-import { FORMER_ANCHOR } from "../../scripts/manual/links.ts";
 
 export function likeGitHub(md: MarkdownRenderer): void {
   // HTML is switched off, so that `<key>` stays text. Comments would then become text too.
   md.core.ruler.before("block", "comments", (state) => {
     state.src = state.src.replaceAll(/^<!--.*-->$/gm, "");
-  });
-
-  // The only HTML that stays.
-  md.core.ruler.after("inline", "former-anchors", ({ tokens }) => {
-    for (const { content, children } of tokens) {
-      if (content.match(FORMER_ANCHOR)?.[0] === content && children?.[0]) children[0].type = "html_inline";
-    }
   });
 
   // Vue would evaluate the text in double braces.

@@ -19,7 +19,6 @@ export function openGrpcClient(endpoint: string, options: ChannelSettings): Clie
     "grpc.enable_http_proxy": 0,
     // A record in the DNS could otherwise make grpc-js repeat writes.
     "grpc.service_config_disable_resolution": 1,
-    // Members of earlier releases look for this name instead of READS_REFUSALS.
     "grpc.primary_user_agent": "quorate",
     "grpc.max_receive_message_length": -1,
     "grpc.keepalive_time_ms": options.keepaliveMs,

@@ -41,8 +41,9 @@ test("a guard means the same in every namespace, also as a copy", async () => {
 
 test.each([
   [["users", "ann"]],
-  [[80, 443]],
-  [Uint16Array.of(256)],
+  [[97]],
+  [[]],
+  [Uint16Array.of(97)],
   [{ length: 2 }],
   [new DataView(new ArrayBuffer(1))],
 ])("%o is refused as a key and as a value", async (given) => {
@@ -52,10 +53,11 @@ test.each([
   expect(await db.count({ prefix: "" })).toBe(0);
 });
 
-test("an array of bytes still works with a warning, and the codec for bytes keeps a text", async () => {
-  await db.as(bytes).put(untyped([97]), untyped("text"));
+test("the error for an array says how to pass bytes, and the codec for bytes keeps a text", async () => {
+  const advice = { name: "TypeError", message: expect.stringContaining("pass Uint8Array.from(array)") };
+  await expect(db.put(untyped([97]), "1")).rejects.toMatchObject(advice);
+  await db.as(bytes).put(Uint8Array.from([97]), untyped("text"));
   expect((await db.get("a"))?.value).toBe("text");
-  await warnsOf("an array of numbers as the bytes of a key");
 });
 
 test("a condition may name a value that the check refuses", async () => {

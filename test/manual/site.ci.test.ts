@@ -131,12 +131,6 @@ test.each([
   await expect.poll(() => page.getByRole("option").first().textContent()).toContain(heading);
 });
 
-test("the former anchor of a heading leads to that heading", async () => {
-  const page = await open("docs/repair.md");
-  const next = page.locator("p:has(> #a-member-that-is-only-half-alive) + h2");
-  expect(await next.textContent()).toContain("A slow or partitioned member");
-});
-
 test("a link to a section below diagrams shows that section", async () => {
   const page = await open("README.md");
   await page.locator('main a[href$="architecture.html#dependencies"]').click();

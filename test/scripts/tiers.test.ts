@@ -99,10 +99,7 @@ test("soak divides its minutes among the fresh seeds", async () => {
   await expect(steps("soak", "constructor")).rejects.toThrow("usage: npm run soak");
 });
 
-test("the steps and options of released versions still run", async () => {
-  const released = `shell workflows tools quick-search clusters browser chaos shapes containers floods limits release patroni
-    conformance long long-alone long-browser thorough long-containers kubernetes long-shapes explore raft-mutants mutants seeds join-seeds`;
-  for (const name of released.split(/\s+/)) expect((await last("all", name))?.name).toBe(name);
+test("the script of the release tests gets the options", async () => {
   expect((await last("release", "-t", "unit"))?.command).toEqual(["scripts/test/test-release.sh", "-t", "unit"]);
 });
 

@@ -1,5 +1,5 @@
 /**
- * Flags of etcd 3.5 to 3.7 that a member does not support, and retired flags of Quorate. To support one, move it to flags.ts.
+ * Flags of etcd 3.5 to 3.7 that a member does not support. To support one, move it to flags.ts.
  *
  * - ignored: it has no meaning in Quorate. It is accepted with a warning, so that existing start scripts work.
  * - refused: ignoring it could break what the user relies on. It is accepted only with a value that changes nothing.
@@ -76,13 +76,6 @@ export const otherFlags: readonly OtherFlag[] = [
     "v",
     "vv",
   ].map((name) => ignored(name, "anything", "", NO_EFFECT)),
-  ignored("rpc-transport", "text", "", "the member has one gRPC server (a flag of Quorate 0.1, not of etcd)"),
-  ignored(
-    "grpc-processes",
-    "int",
-    "0",
-    "the member serves all connections itself (a flag of Quorate 0.1, not of etcd)",
-  ),
 
   refused("proxy", "text", "off", "there is no proxy for API v2"),
   refused("discovery", "text", "", "its protocol needs API v2: use --discovery-endpoints and --discovery-token"),

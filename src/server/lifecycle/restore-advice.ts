@@ -21,8 +21,6 @@ export interface RestoreAdvice {
   readonly advice: string;
   /** Restores the best source in the place of the data. Not set if that source is another member. */
   readonly command?: string;
-  /** Scripts for 0.6 run this after `command`. Nothing is left to do. */
-  readonly "next-command"?: "true";
 }
 
 /** Returns fields for the log, or undefined if the disk has no data. */
@@ -76,7 +74,6 @@ export async function restoreAdvice(
   return {
     advice: advising(...first, `${lead} \`command\``, effect, "Then start this member as before", ...otherwise),
     command: commandFor(config, archive),
-    "next-command": "true",
   };
 }
 

@@ -7,7 +7,6 @@ import { DATA_LOST, isWithdrawal } from "../../api/data-lost.ts";
 import { errors } from "../../api/errors.ts";
 import { hexId } from "../../api/ids.ts";
 import { type MemberState, type StateName, stateInText, stateText } from "../../platform/member-state.ts";
-import type { Metrics } from "../cli/connection/metrics.ts";
 
 export interface Alarm {
   readonly type: string;
@@ -48,9 +47,4 @@ export function errorKindInText(text: string): ErrorKind | undefined {
 export function alarmsInHealth(body: string): Alarm[] {
   const [, type] = /"ALARM (\w+)"/.exec(body) ?? [];
   return type === undefined ? [] : [{ type, memberId: undefined }];
-}
-
-export function archiveProblemInComments(metrics: Metrics, kind: string): string | undefined {
-  const start = `NOTE archive-${kind} `;
-  return metrics.comments.find((comment) => comment.startsWith(start))?.slice(start.length);
 }

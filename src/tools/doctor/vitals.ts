@@ -8,7 +8,6 @@ import type { CertificateEnd } from "./handshake.ts";
 import {
   type Alarm,
   alarmsInHealth,
-  archiveProblemInComments,
   errorKindInText,
   readStatusErrors,
 } from "./released-texts.ts";
@@ -139,7 +138,6 @@ function archiveIn(metrics: Metrics, condition: Condition | undefined): ToldArch
   const active = kinds.filter(({ value }) => value > 0).map(({ labels }) => labels["kind"] ?? "");
   const textOf = (kind: string): string =>
     condition?.archiveProblems?.find((problem) => problem.kind === kind)?.text ??
-    archiveProblemInComments(metrics, kind) ??
     "the log has the cause";
   return {
     lagMs,

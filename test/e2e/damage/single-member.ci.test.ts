@@ -15,7 +15,7 @@ function typed(command: string, input = "") {
   return spawnSync("sh", ["-c", command], { env, input, encoding: "utf8" });
 }
 
-async function refusalOf(member: MemberProcess): Promise<{ advice: string; command: string; "next-command": string }> {
+async function refusalOf(member: MemberProcess): Promise<{ advice: string; command: string }> {
   return JSON.parse((await member.failToStart()).trimEnd().split("\n").at(-1) as string);
 }
 
@@ -27,7 +27,7 @@ test("the refusal names the archive, and its command asks before a loss and keep
   await member.kill("SIGTERM");
   rmSync(join(member.dataDir, "member/wal"), { recursive: true });
 
-  const { advice, command, "next-command": nextCommand } = await refusalOf(member);
+  const { advice, command } = await refusalOf(member);
   expect(advice).toMatch(/in the archive file:\S+ has revision 2\./);
   expect((await refusalOf(member.variant(["--heal"]))).command).toBe(command);
   expect(typed(command)).toMatchObject({
@@ -40,7 +40,6 @@ test("the refusal names the archive, and its command asks before a loss and keep
     status: 0,
     stderr: expect.stringMatching(/the writes after revision 2[\s\S]*WITHOUT authentication/),
   });
-  expect(typed(nextCommand).status).toBe(0);
   expect(readdirSync(member.dataDir)).toEqual(["before-restore-1", "member"]);
   await cluster.start();
   expect(String((await cluster.client().get("a"))?.value)).toBe("1");

@@ -32,7 +32,7 @@ async function openPlace() {
     flags: [`--archive=${url}`, "--archive-interval=100ms"],
     restore: (...words: string[]) => run(quorate, ["restore", url, `--data-dir=${scratch()}/new`, ...words]),
     histories: async () => JSON.parse((await run(quorate, ["archive", "list", url, "--json"])).stdout),
-    choose: (timeline: string) => run(quorate, ["archive", "choose", url, `--history=${timeline}`]),
+    choose: (timeline: string) => run(quorate, ["archive", "choose", url, `--timeline=${timeline}`]),
   };
 }
 
@@ -123,7 +123,7 @@ test("a cluster that was rolled back while its archive is away serves, and conti
   const [original, branch, ...more] = await place.histories();
   expect([branch.parent.history, branch.parent.index > 0, more]).toEqual([original.history, true, []]);
   expect((await place.restore()).stderr).toContain("do not continue each other");
-  expect((await place.restore(`--history=${original.history}`)).stdout).toContain("2 keys");
+  expect((await place.restore(`--timeline=${original.history}`)).stdout).toContain("2 keys");
   await place.choose(branch.history);
   expect((await place.restore()).stdout).toContain("6 keys");
 

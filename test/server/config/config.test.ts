@@ -1,5 +1,4 @@
 import { describe, expect, test } from "vitest";
-import { configOf } from "../../../src/embed/member-options.ts";
 import { canSharePorts } from "../../../src/platform/network/shared-ports.ts";
 import { type Config, checkInitialCluster, parseConfig, requestTimeoutMs } from "../../../src/server/config/config.ts";
 import { flags } from "../../../src/server/config/flags.ts";
@@ -26,22 +25,6 @@ describe("the command line", () => {
       compactionPauseMs: 10,
       progressNotifyMs: 600_000,
     });
-  });
-
-  test.each([
-    ["rpc-transport", "ETCD_RPC_TRANSPORT", "grpc-js"],
-    ["grpc-processes", "ETCD_GRPC_PROCESSES", "2"],
-  ])("--%s is accepted with a warning, also as variable and in a file", (flag, variable, value) => {
-    const warnings = [`--${flag} has no effect in Quorate and is ignored`];
-    expect(config([`--${flag}=${value}`]).warnings).toEqual(warnings);
-    expect(config([], { [variable]: value }).warnings).toEqual(warnings);
-    expect(config(["--config-file=f"], {}, `${flag}: ${value}`).warnings).toEqual(warnings);
-  });
-
-  test("so is the option grpcProcesses of the library", () => {
-    expect(configOf({ grpcProcesses: 2 }).warnings).toEqual([
-      "--grpc-processes has no effect in Quorate and is ignored",
-    ]);
   });
 
   test("--etcd-version is a minor version that members can report, also as variable and in a file", () => {

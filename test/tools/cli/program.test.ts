@@ -1,7 +1,9 @@
 import { execFileSync } from "node:child_process";
 import { afterEach, describe, expect, test, vi } from "vitest";
 import { catalogOf } from "../../../src/tools/cli/catalog.ts";
+import { Exit } from "../../../src/tools/cli/failure.ts";
 import { findCommand } from "../../../src/tools/cli/find-command.ts";
+import { DOCTOR_EXIT_CODES } from "../../../src/tools/cli/monitor/declarations.ts";
 import { subcommandOf } from "../../../src/tools/cli/program.ts";
 import { freePort } from "../../support/ports.ts";
 import { failed, misused, typed } from "./terminal.ts";
@@ -29,7 +31,7 @@ describe("errors", () => {
     ["get a -prefix", "get", "unknown shorthand flag: 'p' in -prefix", "--prefix", 1],
     ["lease garnt 5", "lease", 'unknown command "lease garnt"', "lease grant", 1],
     ["inspect --jsno a", "inspect", "unknown flag: --jsno", "--json", 2],
-    ["archive verify a --histroy 1", "archive verify", "unknown flag: --histroy", "--history", 2],
+    ["get a --ouptut json", "get", "unknown flag: --ouptut", "--output", 1],
     ["archive verfy a", "archive", 'unknown command "archive verfy"', "archive verify", 2],
     [
       "force-new-cluster --confirm-lsot",
@@ -143,4 +145,43 @@ COMP_WORDS=(${line}); COMP_CWORD=$((\${#COMP_WORDS[@]} - 1)); _quorate; echo "\$
   expect(completed("quorate get a --pri")).toEqual(["--print-value-only"]);
   expect(completed("quorate archive verify --to-t")).toEqual(["--to-time"]);
   expect(completed("quorate force-new-cluster --conf")).toEqual(["--confirm-lost", "--config-file"]);
+});
+
+test("the exit codes of failures and of the doctor are those of the manual", () => {
+  expect(Exit).toMatchObject({
+    failed: 1,
+    noConnection: 2,
+    invalidInput: 3,
+    badFeature: 4,
+    interrupted: 5,
+    badArguments: 128,
+  });
+  expect(DOCTOR_EXIT_CODES).toEqual({ ok: 0, notice: 0, warning: 10, critical: 20 });
+});
+
+test.each([
+  ["archive", 2],
+  ["archive delete file:///none", 2],
+  ["archive choose file:///none", 2],
+  ["archive list file:///none --timeline 1", 2],
+  ["archive verify file:///none --to-revision x", 2],
+  ["audit none --limit 0", 2],
+  ["audit none", 2],
+  ["audit none --key --deleted", 2],
+  ["certs --days 0 a=b", 2],
+  ["certs --dir --systemd", 2],
+  ["adopt --check --back", 2],
+  ["heal --endpoints", 2],
+  ["adopt --check none more", 2],
+  ["lease", 0],
+  ["lease delete", 1],
+  ["get a -w xml", 4],
+  ["status none -w xml", 4],
+  ["status none", 1],
+  ["restore none --data-dir none --mark-compacted", 128],
+  ["restore none --data-dir none --initial-advertise-peer-urls x", 2],
+])("`%s` exits with %d", async (line, code) => {
+  // A command that connects before it checks its arguments must not find a cluster.
+  vi.stubEnv("ETCDCTL_ENDPOINTS", "unix:///nonexistent/quorate.sock");
+  expect((await typed(line.split(" "))).code).toBe(code);
 });

@@ -1,8 +1,9 @@
-/** Follows the status of the archive through a member's metrics to the diagnosis. */
+/** Follows the status of the archive through a member's metrics and condition to the diagnosis. */
 import { expect, test } from "vitest";
 import { Observer } from "../../../src/platform/metrics/observer.ts";
 import { type ArchiveStatus, PROBLEM_KINDS } from "../../../src/server/archive/status.ts";
-import { addArchiveMetrics, archiveNotes } from "../../../src/server/client-port/metrics/archive-metrics.ts";
+import { archiveProblemsOf } from "../../../src/server/client-port/condition.ts";
+import { addArchiveMetrics } from "../../../src/server/client-port/metrics/archive-metrics.ts";
 import { MetricPage } from "../../../src/server/client-port/metrics/metric-page.ts";
 import { Metrics } from "../../../src/tools/cli/connection/metrics.ts";
 import { vitalsOf as readVitals } from "../../../src/tools/doctor/vitals.ts";
@@ -15,20 +16,23 @@ const verified = { agoMs: 2 * HOUR_MS, isReplayed: true };
 const NOTHING = { content: undefined, verified: undefined };
 const RELEASED = "quorate_archive_lag_seconds 3\nquorate_archive_interval_seconds 5";
 
+const STATUS: ArchiveStatus = { lagMs: 3_000, intervalMs: 5_000, content, verified, problems: new Map() };
+
 async function pageOf(changes: Partial<ArchiveStatus> = {}): Promise<string> {
-  const status = { lagMs: 3_000, intervalMs: 5_000, content, verified, problems: new Map(), ...changes };
   const page = new MetricPage();
-  addArchiveMetrics(page, () => status, new Observer());
-  return `${await page.registry.metrics()}${archiveNotes(status)}`;
+  addArchiveMetrics(page, () => ({ ...STATUS, ...changes }), new Observer());
+  return await page.registry.metrics();
 }
 
 /** The first page is the leader's, and the last one is repeated. No member has sent a snapshot. */
-function examine(pages: (string | undefined)[], uptimeMs = 100 * HOUR_MS) {
+function examine(pages: (string | undefined)[], { uptimeMs = 100 * HOUR_MS, problems = STATUS.problems } = {}) {
+  const condition = { state: { name: "serving" }, archiveProblems: archiveProblemsOf({ ...STATUS, problems }) } as const;
   const members = IDS.map((id, at) => {
     const page = pages[Math.min(at, pages.length - 1)];
     if (page === undefined) return [id, SILENT];
     const metrics = new Metrics(`quorate_build_info 1\n${page}`);
-    const quorate = { ...QUORATE, backupAt: 0, archive: readVitals(undefined, metrics).measured?.quorate?.archive };
+    const archive = readVitals(undefined, metrics, "", condition).measured?.quorate?.archive;
+    const quorate = { ...QUORATE, backupAt: 0, archive };
     return [id, { metrics, vitals: vitalsOf(id, NOW, { measured: { quorate, startedAt: NOW - uptimeMs } }) }];
   });
   return diagnose({ changed: Object.fromEntries(members) });
@@ -56,8 +60,9 @@ test.each<[string, Partial<ArchiveStatus>, string[]]>([
 });
 
 test.each(PROBLEM_KINDS)("a problem of the kind %s is a warning right after the start", async (kind) => {
-  const failing = await pageOf({ ...NOTHING, problems: new Map([[kind, 'no bucket "b"']]) });
-  const { problems, archive } = examine([await pageOf(NOTHING), failing], 1_000);
+  const told = new Map([[kind, 'no bucket "b"']]);
+  const failing = await pageOf({ ...NOTHING, problems: told });
+  const { problems, archive } = examine([await pageOf(NOTHING), failing], { uptimeMs: 1_000, problems: told });
   expect(problems).toMatchObject([
     { kind: `archive-${kind}`, severity: "warning", meaning: 'm2 and m3: no bucket "b".' },
   ]);
@@ -65,10 +70,11 @@ test.each(PROBLEM_KINDS)("a problem of the kind %s is a warning right after the 
 });
 
 test("the text of a store is bounded, and changes no series", async () => {
-  const saying = (text: string) => pageOf({ problems: new Map([["access", text]]) });
-  const page = await saying(`age1${"q".repeat(58)}\nup 1\u2028up 2\r\u001b\u202e${"x".repeat(1e5)}: check the key`);
-  expect(page.match(/^[^#\n].*/gm)).toEqual((await saying("other")).match(/^[^#\n].*/gm));
-  expect(examine([page]).problems[0]?.meaning).toMatch(
+  const saying = (text: string) => ({ problems: new Map([["access", text] as const]) });
+  const told = saying(`age1${"q".repeat(58)}\nup 1\u2028up 2\r\u001b\u202e${"x".repeat(1e5)}: check the key`);
+  const page = await pageOf(told);
+  expect(page).toBe(await pageOf(saying("other")));
+  expect(examine([page], told).problems[0]?.meaning).toMatch(
     /: age1\.{3}q{8} up 1 up 2 \\u\{202e\}[x. ]{1,2000}: check the key\.$/,
   );
 });

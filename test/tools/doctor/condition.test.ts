@@ -56,9 +56,9 @@ test.each(["404 page not found", '{"state":null}'])("released texts count if the
     "etcdserver: out of memory, not of disk space",
     "x",
   ];
-  const { errors, measured } = await look(`${FAILING}# NOTE archive-access no bucket\n`, page, texts);
+  const { errors, measured } = await look(FAILING, page, texts);
   expect(errors.map(({ kind }) => kind)).toEqual(["resigned", "out-of-memory", "other"]);
-  expect(measured?.quorate?.archive?.problems.get("access")).toBe("no bucket");
+  expect(measured?.quorate?.archive?.problems.get("access")).toBe("the log has the cause");
 });
 
 test("the verdict on progress is read even if nothing else shows a problem", async () => {

@@ -1,6 +1,5 @@
 import type { Observer } from "../../../platform/metrics/observer.ts";
 import { type ArchiveStatus, PROBLEM_KINDS } from "../../archive/status.ts";
-import { archiveProblemsOf } from "../condition.ts";
 import type { MetricPage } from "./metric-page.ts";
 
 /** The gauges have a value only on a member that writes to an archive, and only if it knows the value. */
@@ -41,11 +40,4 @@ export function addArchiveMetrics(page: MetricPage, status: () => ArchiveStatus 
     archiveFailures: ["quorate_archive_failures_total", "Failed attempts to use the archive."],
     archiveGaps: ["quorate_archive_gaps_total", "Ranges of writes that this member could not archive one by one."],
   });
-}
-
-/** The doctor of earlier releases reads the texts of the problems from these comments. */
-export function archiveNotes(status: ArchiveStatus | undefined): string {
-  return archiveProblemsOf(status)
-    .map(({ kind, text }) => `# NOTE archive-${kind} ${text}\n`)
-    .join("");
 }

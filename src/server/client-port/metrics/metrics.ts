@@ -1,7 +1,7 @@
 import type { MemberState } from "../../../platform/member-state.ts";
 import type { Observer } from "../../../platform/metrics/observer.ts";
 import type { Server } from "../../member/server.ts";
-import { addArchiveMetrics, archiveNotes } from "./archive-metrics.ts";
+import { addArchiveMetrics } from "./archive-metrics.ts";
 import { addGrpcMetrics } from "./grpc-metrics.ts";
 import { MetricPage } from "./metric-page.ts";
 import { addPeerMetrics } from "./network-metrics.ts";
@@ -34,13 +34,12 @@ export function createMetrics(
   addTimelineMetrics(page, server);
   addSettingsMetrics(page, server);
   addSnapshotMetrics(page, observer);
-  const archive = () => server.measure().archive;
-  addArchiveMetrics(page, archive, observer);
+  addArchiveMetrics(page, () => server.measure().archive, observer);
   addGrpcMetrics(page, observer);
   page.counter(
     "quorate_audit_dropped_lines_total",
     "Lines that are missing in the audit log.",
     () => server.audit?.output.dropped ?? 0,
   );
-  return async () => `${await page.registry.metrics()}${archiveNotes(archive())}${await ofProcess()}`;
+  return async () => `${await page.registry.metrics()}${await ofProcess()}`;
 }

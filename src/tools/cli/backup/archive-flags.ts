@@ -6,10 +6,7 @@ export const identityFlag = flag(
   "text",
 );
 
-export const timelineFlag: Flag = {
-  ...valueFlag("timeline", "the id of one timeline in the archive"),
-  alias: "history",
-};
+export const timelineFlag: Flag = valueFlag("timeline", "the id of one timeline in the archive");
 
 /** They choose what to read of an archive. */
 export const pointInTimeFlags: readonly Flag[] = [

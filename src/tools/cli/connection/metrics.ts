@@ -22,11 +22,8 @@ export interface Series {
 export class Metrics {
   /** Labels are parsed on demand, because callers use few of the thousands of lines. */
   readonly #lines = new Map<string, (readonly [labels: string, value: number])[]>();
-  /** The comments other than HELP and TYPE, without their "# ". */
-  readonly comments: readonly string[];
 
   constructor(page: string) {
-    this.comments = Array.from(page.matchAll(/^# (?!HELP |TYPE )(.{1,4000})/gm), ([, text = ""]) => text);
     for (const [, name = "", labels = "", value] of page.matchAll(/^(\w+)(?:\{(.*)\})? (\S+)$/gm)) {
       const lines = this.#lines.get(name) ?? [];
       lines.push([labels, Number(value)]);
