@@ -1,7 +1,7 @@
 #!/bin/sh
 # The entry point of the image: runs a member, as `docker run IMAGE --flags` or, like etcd's image, `docker run IMAGE etcd
 # --flags`. Another command runs as it is.
-case ${1-} in '' | -* | restore | import | adopt | inspect | status | hashkv | defrag | rebuild | heal | certs | archive | recover | force-new-cluster | set-voters) set -- quorate "$@" ;; esac
+case ${1-} in '' | -* | restore | import | adopt | inspect | status | hashkv | defrag | heal | certs | archive | recover | force-new-cluster | set-voters) set -- quorate "$@" ;; esac
 
 # set_default FLAG VARIABLE VALUE WORD...: sets the variable unless a word of the command is that flag. etcd's flags and
 # variables exclude each other, so the image itself cannot set them.

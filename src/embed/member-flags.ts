@@ -234,6 +234,4 @@ export interface MemberFlags {
   readonly logLevel?: string | undefined;
   /** File that records each change, administrative call and denial (not in etcd) */
   readonly auditLog?: string | undefined;
-  /** @deprecated Has no effect. The member logs a warning. */
-  readonly grpcProcesses?: number | undefined;
 }

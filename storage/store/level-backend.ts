@@ -81,10 +81,10 @@ const temporaryDisk: Disk = withoutSync({
  * Opens a store without changing it. A flush writes to temporary files, and so does the conversion of format 4. Returns
  * undefined if there is no store. Throws BackendError.
  */
-export async function inspectLevelBackend(directory: string, isForRepair = false): Promise<Backend | undefined> {
+export async function inspectLevelBackend(directory: string): Promise<Backend | undefined> {
   const open = async (): Promise<Backend> => {
     const table = { ...(await readLevelTable(join(directory, TABLE))), write: async () => undefined };
-    return await SegmentStore.open({ disk: temporaryDisk, directory, isForRepair, isSealed: true }, table);
+    return await SegmentStore.open({ disk: temporaryDisk, directory, isSealed: true }, table);
   };
   try {
     if (await isMarked(readOnlyNodeDisk, directory)) return await open();

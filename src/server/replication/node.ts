@@ -35,7 +35,7 @@ import { Submitter, type SubmitterDeps } from "./submitter.ts";
  *
  * - `etcdutl snapshot restore` puts the data beside a log that contains only the members. Adoptions, returns to etcd and
  *   forced clusters keep that log.
- * - `quorate rebuild` puts the state of another member beside this member's log, and operators replace etcd's database by hand.
+ * - Healing can put the state of another member beside this member's log, and operators replace etcd's database by hand.
  * - A member of a lower version cannot apply the entries from before a downgrade.
  */
 const FIRST_SENT = 2;

@@ -74,7 +74,6 @@ const TASKS: Readonly<Record<string, readonly Row[]>> = {
     ["status", QUORATE, async () => (await import("./repair/declarations.ts")).status],
     ["hashkv", ETCDUTL, async () => (await import("./repair/declarations.ts")).hashKv],
     ["heal", QUORATE, async () => (await import("./repair/declarations.ts")).heal],
-    ["rebuild", QUORATE, async () => (await import("./repair/declarations.ts")).rebuild],
     ["force-new-cluster", QUORATE, async () => (await import("./repair/declarations.ts")).forceNewCluster],
     ["set-voters", QUORATE, async () => (await import("./repair/declarations.ts")).setVoters],
   ],

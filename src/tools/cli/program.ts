@@ -20,8 +20,11 @@ const ONLY_IN_ETCDUTL: ReadonlyMap<string, string> = new Map([
   ["migrate", "Quorate's files are the same for all versions of etcd. To lower the version, use `etcdctl downgrade`."],
 ]);
 
-/** The nearest spelling would be a repair that replaces data. */
-const MISLEADING_NAMES: ReadonlyMap<string, string> = new Map([["health", "Did you mean 'endpoint health'?"]]);
+/** The nearest spelling is no help for these words. For "health", it would be a repair that replaces data. */
+const MISLEADING_NAMES: ReadonlyMap<string, string> = new Map([
+  ["health", "Did you mean 'endpoint health'?"],
+  ["rebuild", "Use 'quorate heal --endpoints URL' with the settings of the member."],
+]);
 
 /** Returns undefined if the command line starts a member. `name` is the name under which this program was called. */
 export function subcommandOf(name: string, words: readonly string[]): Subcommand | undefined {
@@ -46,7 +49,7 @@ export function subcommandOf(name: string, words: readonly string[]): Subcommand
 function isCommandName(word: string): boolean {
   if (!/^\w/.test(word)) return false;
   const names = firstWordsOf(catalogOf("quorate"));
-  return names.includes(word) || nearestName(word, names) !== undefined;
+  return names.includes(word) || MISLEADING_NAMES.has(word) || nearestName(word, names) !== undefined;
 }
 
 async function printMemberFlags({ out }: ClientDeps): Promise<number> {

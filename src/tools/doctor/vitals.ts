@@ -5,12 +5,7 @@ import type { StateName } from "../../platform/member-state.ts";
 import type { ArchiveStatus } from "../../server/archive/status.ts";
 import type { Metrics } from "../cli/connection/metrics.ts";
 import type { CertificateEnd } from "./handshake.ts";
-import {
-  type Alarm,
-  alarmsInHealth,
-  errorKindInText,
-  readStatusErrors,
-} from "./released-texts.ts";
+import { type Alarm, alarmsInHealth, errorKindInText, readStatusErrors } from "./released-texts.ts";
 import { stateNameIn } from "./states.ts";
 
 /** What the rules use of a member's status and metrics. Either of them can be missing. Times are in ms since 1970. */
@@ -137,8 +132,7 @@ function archiveIn(metrics: Metrics, condition: Condition | undefined): ToldArch
   const kinds = metrics.series("quorate_archive_problem");
   const active = kinds.filter(({ value }) => value > 0).map(({ labels }) => labels["kind"] ?? "");
   const textOf = (kind: string): string =>
-    condition?.archiveProblems?.find((problem) => problem.kind === kind)?.text ??
-    "the log has the cause";
+    condition?.archiveProblems?.find((problem) => problem.kind === kind)?.text ?? "the log has the cause";
   return {
     lagMs,
     intervalMs,

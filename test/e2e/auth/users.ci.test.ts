@@ -9,14 +9,14 @@ import { patient, run } from "../../support/etcdctl.ts";
 import { startForTest } from "../../support/fixtures.ts";
 import { enableAuth } from "../../support/requests.ts";
 
-test("root can rebuild the state store of a member", async () => {
+test("root can heal a member from a chosen one", async () => {
   const cluster = await startForTest(3, ["--bcrypt-cost=4"]);
   const [member, other] = cluster.members as [MemberProcess, MemberProcess];
   const root = cluster.client(other);
   await enableAuth(root, "se:cret");
   await member.kill("SIGTERM");
   rmSync(join(member.dataDir, "member", "state"), { recursive: true });
-  const words = ["rebuild", `--data-dir=${member.dataDir}`, `--endpoints=http://${other.endpoint}`];
+  const words = ["heal", ...member.flags, `--endpoints=http://${other.endpoint}`];
   expect((await run(quorate, words)).stderr).toContain("add --user NAME:PASSWORD");
   expect(await run(quorate, words, { env: { ETCDCTL_USER: "root:se:cret" } })).toMatchObject({ code: 0 });
   rmSync(join(member.dataDir, "member", "state"), { recursive: true, force: true });

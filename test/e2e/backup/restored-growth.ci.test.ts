@@ -29,9 +29,6 @@ async function restored(members: number, ...flags: string[]): Promise<Cluster> {
 const keysAt = async ({ endpoint }: MemberProcess): Promise<string[]> =>
   (await patiently([endpoint], "get", "--prefix", "key", "--keys-only")).split("\n").filter(Boolean);
 
-const rebuild = (member: MemberProcess, from: MemberProcess, ...flags: string[]) =>
-  run(quorate, ["rebuild", `--data-dir=${member.dataDir}`, `--endpoints=http://${from.endpoint}`, ...flags]);
-
 const heal = (member: MemberProcess, from: MemberProcess, ...flags: string[]) =>
   run(quorate, ["heal", ...member.flags, `--endpoints=http://${from.endpoint}`, ...flags]);
 
@@ -76,17 +73,16 @@ describe("data that etcdutl has restored", () => {
     expect(JSON.parse((await run(quorate, ["status", "-w", "json", backup])).stdout)).toMatchObject({ totalKey: 3 });
 
     await full.kill("SIGTERM");
-    const refused = await rebuild(full, empty[0]);
+    const refused = await heal(full, empty[0]);
     expect(refused.code).toBe(1);
-    expect(refused.stderr).toMatch(/this member has MORE keys: this member has 3 keys .* the other one 1 key/);
+    expect(refused.stdout).toMatch(/this member has MORE keys: this member has 3 keys .* the other one 1 key/);
     await cluster.start([full]);
 
     for (const member of empty) {
-      const command = member === empty[0] ? rebuild : heal;
       await member.kill("SIGTERM");
-      const { code, stdout, stderr } = await command(member, full);
+      const { code, stdout, stderr } = await heal(member, full);
       expect([code, stdout + stderr]).toEqual([1, expect.stringContaining("may have data that the other one lacks")]);
-      expect(await command(member, full, "--discard-own-data")).toMatchObject({ code: 0 });
+      expect(await heal(member, full, "--discard-own-data")).toMatchObject({ code: 0 });
       await cluster.start([member]);
     }
     await patiently([full.endpoint], "alarm", "disarm");

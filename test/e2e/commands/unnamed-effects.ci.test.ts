@@ -130,7 +130,7 @@ test("an address without a scheme gets no plain text beside one with TLS", async
     expect(err).toContain(`https://${site.member.endpoint}: `);
   }
   expect(await keysOf("mixed")).toEqual([]);
-  for (const line of ["rebuild --data-dir=none", "adopt --check none"]) {
+  for (const line of ["heal --data-dir=none", "adopt --check none"]) {
     const err = expect.stringContaining(`Write https://${site.member.endpoint}`);
     expect(await type(`${line} ${endpoints}`)).toMatchObject({ code: 2, err });
   }
@@ -221,8 +221,8 @@ describe("TLS flags with an address that has no TLS", () => {
     }
     expect(await type("get a --insecure-skip-tls-verify")).toEqual(refused("does not use TLS"));
     expect(await type(`make-mirror ${plain} --dest-cacert=${ca}`)).toEqual(refused("--dest-cacert is for TLS"));
-    const rebuild = await type(`rebuild --data-dir=none --endpoints=${site.member.endpoint} --cacert=${ca}`);
-    expect(rebuild).toMatchObject({ code: 2, err: expect.stringContaining("does not use TLS") });
+    const healed = await type(`heal --data-dir=none --endpoints=${site.member.endpoint} --cacert=${ca}`);
+    expect(healed).toMatchObject({ code: 2, err: expect.stringContaining("does not use TLS") });
   });
 
   test("a typed address has precedence over a variable, and etcdctl keeps its rule", async () => {

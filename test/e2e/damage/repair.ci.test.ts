@@ -1,6 +1,6 @@
 /** Repairs that need no leader, and second faults during a repair. */
 import { open, readdir, readFile, rename, rm, stat } from "node:fs/promises";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { rpcs } from "../../../proto/generated/services.ts";
 import { hexId } from "../../../src/api/ids.ts";
 import { createProgress } from "../../../src/platform/logging/progress.ts";
@@ -11,7 +11,7 @@ import { globalFlags } from "../../../src/tools/cli/shared-flags.ts";
 import { Input } from "../../../src/tools/cli/terminal/input.ts";
 import { noise } from "../../storage/store-fixtures.ts";
 import { expectSameKeys, reconnecting } from "../../support/agreement.ts";
-import { type Cluster, type MemberProcess, quorate } from "../../support/cluster.ts";
+import { type Cluster, MemberProcess, quorate } from "../../support/cluster.ts";
 import { run } from "../../support/etcdctl.ts";
 import { startForTest } from "../../support/fixtures.ts";
 import { createRandom } from "../../support/random.ts";
@@ -49,6 +49,15 @@ async function flipInStore(member: MemberProcess, at: number): Promise<void> {
   const path = `${stateOf(member)}/000001.seg`;
   await until("the store is flushed", async () => ((await stat(path).catch(() => undefined))?.size ?? 0) > at + 10_000);
   await flip(path, at);
+}
+
+/** The member as `heal --endpoints` reaches it. */
+async function sourceAt({ endpoint }: MemberProcess) {
+  const flags = new Flags(globalFlags);
+  const deps = { input: new Input(() => process.stdin, expect.fail), log: createProgress(expect.fail, () => 0).log };
+  const session = new Session(flags, deps);
+  onTestFinished(() => session.close());
+  return await openSource(session, endpoint, await accessOf(flags, deps, ""), expect.fail);
 }
 
 const stopAll = ({ members }: Cluster) => Promise.all(members.map((member) => member.kill("SIGTERM")));
@@ -162,17 +171,13 @@ test("a leader that meets damage in the entries that a follower needs goes on, a
   expect(others.map(({ running }) => running)).toEqual([true, true]);
 });
 
-test("rebuild gets the data compressed, so it needs no room for the uncompressed values", async () => {
+test("heal --endpoints gets the data compressed, so it needs no room for the uncompressed values", async () => {
   const cluster = await startForTest(1, FLAGS);
   for (let i = 0; i < 10; i++) await cluster.client().put(`key${i}`, "text ".repeat(200_000));
   await compactAll(cluster.client());
-  const flags = new Flags(globalFlags);
-  const deps = { input: new Input(() => process.stdin, expect.fail), log: createProgress(expect.fail, () => 0).log };
-  const session = new Session(flags, deps);
-  const source = await openSource(session, cluster.member(0).endpoint, await accessOf(flags, deps, ""), expect.fail);
+  const source = await sourceAt(cluster.member(0));
   let bytes = 0;
   for await (const { length } of source.fetch(undefined)) bytes += length;
-  session.close();
   expect(bytes / (await cluster.client().status()).dbSize).toBeCloseTo(1, 0);
   expect(bytes).toBeLessThan(1e6);
 });
@@ -190,7 +195,7 @@ test("donors that find damage while they send their state go on, and the member 
   expect((await cluster.client(empty).range({ key: "key", rangeEnd: "kez" })).kvs).toHaveLength(1_000);
 });
 
-test.each(["heal", "rebuild"])(
+test.each(["heal", "heal --endpoints"])(
   "%s takes the store of a member without a leader, and keeps the last write",
   async (command) => {
     const cluster = await startForTest(3, FLAGS);
@@ -202,11 +207,10 @@ test.each(["heal", "rebuild"])(
     await rm(tableOf(member), { recursive: true });
     behind.start();
     await behind.logged("joined the cluster's peers");
-    const flags =
-      command === "heal" ? member.flags : [`--data-dir=${member.dataDir}`, `--endpoints=${behind.endpoint}`];
+    const chosen = command === "heal" ? [] : [`--endpoints=${behind.endpoint}`];
     // Nobody can log in without a leader, and this cluster needs no login.
     const env = { ETCDCTL_USER: "root:secret" };
-    expect(await run(quorate, [command, ...flags], { env })).toMatchObject({ code: 0 });
+    expect(await run(quorate, ["heal", ...member.flags, ...chosen], { env })).toMatchObject({ code: 0 });
     await cluster.start([member]);
     expect(await cluster.client(member).text("last")).toBe("acknowledged");
   },
@@ -294,7 +298,7 @@ test("a hash or a backup that meets damage says so, and succeeds after the repai
   expect(await hashesOf(cluster)).toEqual(before);
 });
 
-test("neither command takes the data of another timeline", async () => {
+test("neither heal --endpoints nor --heal takes the data of another timeline by itself", async () => {
   const cluster = await startForTest(3, FLAGS);
   const [old, ...initialMembers] = cluster.members as [MemberProcess, MemberProcess, MemberProcess];
   await fill(cluster, "key", 100);
@@ -302,12 +306,14 @@ test("neither command takes the data of another timeline", async () => {
   for (const { dataDir } of initialMembers) await rm(dataDir, { recursive: true });
   await cluster.start(initialMembers);
   await flipInStore(old, 100);
-  const rebuilt = await run(quorate, [
-    "rebuild",
-    `--data-dir=${old.dataDir}`,
-    `--endpoints=${initialMembers[0].endpoint}`,
-  ]);
-  expect([rebuilt.code, rebuilt.stderr]).toEqual([1, expect.stringContaining("it has the timeline")]);
+  const source = await sourceAt(initialMembers[0]);
+  await expect(source.fetch("0123456789abcdef")[Symbol.asyncIterator]().next()).rejects.toThrow("it has the timeline");
+  const words = ["heal", ...old.flags, `--endpoints=${initialMembers[0].endpoint}`];
+  const command = new MemberProcess(old.name, old.dataDir, old.clientPort, old.peerPort, words, quorate);
+  onTestFinished(async () => void (await command.kill()));
+  command.start();
+  await command.logged("lacks the later writes of this member");
+  await command.kill();
   const healing = cluster.replace(old, old.variant(["--heal"]));
   healing.start();
   await healing.logged("it has the timeline");

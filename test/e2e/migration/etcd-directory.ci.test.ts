@@ -73,8 +73,8 @@ describe("the data directory of an etcd", () => {
     expect(await refusalOf(from, "--force-new-cluster")).toContain(`${etcd.dataDir} holds the data of an etcd`);
     const inspected = await run(quorate, ["inspect", etcd.dataDir]);
     expect([inspected.code, inspected.stdout]).toEqual([1, expect.stringContaining("data of an etcd, not of Quorate")]);
-    const rebuilt = await run(quorate, ["rebuild", `--data-dir=${etcd.dataDir}`, "--endpoints=http://127.0.0.1:1"]);
-    expect([rebuilt.code, rebuilt.stderr]).toEqual([1, expect.stringContaining("holds the data of an etcd")]);
+    const healed = await run(quorate, ["heal", ...etcd.flags]);
+    expect([healed.code, healed.stderr]).toEqual([1, expect.stringContaining("holds the data of an etcd")]);
     expect(await contentOf(await importAsTold(from, await refusalOf(from)))).toEqual(known);
   });
 

@@ -86,17 +86,17 @@ describe("with variables for a proxy", () => {
   test.each([
     ["127.0.0.1", 3020, []],
     ["10.9.0.1", 3030, ["10.9.0.1:2379"]],
-  ])("rebuild reaches %s in the same way", async (host, port, tunnels) => {
-    const member = network.start(quorate, `m${port}`, [
-      "--initial-cluster-token=other",
+  ])("heal --endpoints reaches %s in the same way", async (host, port, tunnels) => {
+    const words = [
+      "heal",
+      `--data-dir=${network.directory}/m${port}`,
       `--listen-peer-urls=http://127.0.0.1:${port}`,
       ...["listen-client", "advertise-client"].map((flag) => `--${flag}-urls=http://127.0.0.1:${port + 1}`),
-    ]);
-    await member.ready();
-    await member.kill("SIGTERM");
-    const words = ["rebuild", `--data-dir=${member.dataDir}`, `--endpoints=http://${host}:2379`];
-    // Only an answer of the etcd can show that it belongs to another cluster.
-    expect((await network.run(quorate, words, both)).stderr).toMatch(/cluster [0-9a-f]+/);
+      `--initial-advertise-peer-urls=http://127.0.0.1:${port}`,
+      `--endpoints=http://${host}:2379`,
+    ];
+    // The command learns the peer URL of the etcd only from its answer.
+    expect((await network.run(quorate, words, both)).stderr).toContain("Members that run etcd cannot heal others");
     expect(network.newTunnels()).toEqual(tunnels);
   });
 });

@@ -99,11 +99,10 @@ describe("a lost quorum", () => {
 });
 
 // corruption.ci.test.ts repairs a member whose log is not behind.
-test("a damaged or missing state store is reported, and `rebuild` repairs it, also after the others have cut their logs", async () => {
+test("a damaged or missing state store is reported, and `heal --endpoints` repairs it, also after the others have cut their logs", async () => {
   cluster = await startCluster(3, SHORT_LOG);
   const [member, other] = (await cluster.followers()) as [MemberProcess, MemberProcess];
-  const rebuild = (...endpoints: string[]) =>
-    run(quorate, ["rebuild", `--data-dir=${member.dataDir}`, `--endpoints=${endpoints}`, "--wal-segment-bytes=65536"]);
+  const heal = (...endpoints: string[]) => run(quorate, ["heal", ...member.flags, `--endpoints=${endpoints}`]);
   const load = new Load([cluster.client(other)], 2, "load");
   await load.progress(100);
   await fillUntilCut(cluster);
@@ -115,10 +114,10 @@ test("a damaged or missing state store is reported, and `rebuild` repairs it, al
   expect((await inspect([member])).stdout.replaceAll(/\s+/g, " ")).toContain("DAMAGE the state store");
 
   await fillUntilCut(cluster, cluster.others(member));
-  expect((await rebuild("127.0.0.1:1")).stderr).toContain("no endpoint has the state");
-  const healed = await rebuild("127.0.0.1:1", `http://${other.endpoint}`);
-  expect([healed.code, healed.stdout]).toEqual([0, expect.stringContaining("Start the member as usual.")]);
-  expect(healed.stdout).toContain("state.damaged-");
+  expect((await heal(member.endpoint)).stderr).toContain("no member of --endpoints can be used");
+  const healed = await heal(member.endpoint, `http://${other.endpoint}`);
+  expect([healed.code, healed.stderr]).toEqual([0, expect.stringContaining("start the member as usual")]);
+  expect(readdirSync(`${member.dataDir}/damaged-1/member/state`)).toContain(basename(file));
   await cluster.start([member]);
 
   await member.kill();
@@ -129,10 +128,10 @@ test("a damaged or missing state store is reported, and `rebuild` repairs it, al
   expect(member.log).not.toContain("must not continue with a damaged log");
   expect(member.log).toContain("quorate heal");
   expect(existsSync(stateOf(member))).toBe(false);
-  expect((await rebuild(other.endpoint)).code).toBe(0);
+  expect((await heal(other.endpoint)).code).toBe(0);
   await cluster.start([member]);
   await load.stop();
   await expectSameKeys(cluster);
   await expectAcknowledged(cluster, load);
-  expect((await rebuild(other.endpoint)).stderr).toContain(`process ${member.pid} holds the lock`);
+  expect((await heal(other.endpoint)).stderr).toContain(`process ${member.pid} holds the lock`);
 });

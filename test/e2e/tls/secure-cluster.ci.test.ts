@@ -42,16 +42,15 @@ describe("members that require certificates on every port", () => {
     const [member, other] = (await cluster.followers()) as [MemberProcess, MemberProcess];
     await member.kill();
     rmSync(join(member.dataDir, "member", "state"), { recursive: true });
-    const rebuilt = await run(quorate, [
-      "rebuild",
-      `--data-dir=${member.dataDir}`,
+    const healed = await run(quorate, [
+      "heal",
+      ...member.flags,
       `--endpoints=https://${other.endpoint}`,
-      "--wal-segment-bytes=65536",
       `--cacert=${certificates.path("ca.crt")}`,
       `--cert=${certificates.path("client.crt")}`,
       `--key=${certificates.path("client.key")}`,
     ]);
-    expect([rebuilt.code, rebuilt.stderr]).toEqual([0, expect.not.stringContaining("Warning")]);
+    expect([healed.code, healed.stderr]).toEqual([0, expect.not.stringContaining("Warning")]);
     await cluster.start([member]);
     await load.progress(100);
     await expectAcknowledged(cluster, load);

@@ -48,6 +48,8 @@ describe("errors", () => {
   test("a misspelt command starts no member", async () => {
     expect(await typed(["stauts"])).toMatchObject({ code: 1, err: expect.stringContaining("Did you mean 'status'?") });
     expect((await typed(["health"])).err).toContain("Did you mean 'endpoint health'?");
+    const err = expect.stringContaining('unknown command "rebuild"\nUse \'quorate heal --endpoints');
+    expect(await typed(["rebuild", "--data-dir=none"])).toMatchObject({ code: 1, err });
   });
 
   test("wrong flags and arguments have the exit codes of etcdctl", async () => {

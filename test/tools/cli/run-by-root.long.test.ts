@@ -42,7 +42,7 @@ test("a restore gives what it has created, and nothing else, to the owner of the
   expect([foreignIn(home), foreignIn(wal)]).toEqual([["secret"], []]);
 });
 
-test("heal, rebuild and defrag work as the owner, with certificates that only root can read", async () => {
+test("heal and defrag work as the owner, with certificates that only root can read", async () => {
   const cluster = await startCluster(3);
   onTestFinished(() => cluster.destroy());
   await cluster.client().put("key", "value");
@@ -62,7 +62,7 @@ test("heal, rebuild and defrag work as the owner, with certificates that only ro
   };
   const heal = ["heal", ...member.flags, `--peer-trusted-ca-file=${ca}`, `--log-outputs=stderr,${data}/log`];
   await succeed("defrag", `--data-dir=${data}`);
-  await succeed("rebuild", `--data-dir=${data}`, `--endpoints=${cluster.member(0).endpoint}`);
+  await succeed(...heal, `--endpoints=${cluster.member(0).endpoint}`);
   await succeed(...heal);
   fs.rmSync(`${data}/member`, { recursive: true });
   await succeed(...heal);

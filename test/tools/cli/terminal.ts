@@ -1,3 +1,4 @@
+import type { ClientDeps } from "../../../src/tools/cli/command.ts";
 import type { SubcommandDeps } from "../../../src/tools/cli/deps.ts";
 import { subcommandOf } from "../../../src/tools/cli/program.ts";
 import { nodeDisk, readOnlyNodeDisk } from "../../../storage/disk/node-disk.ts";
@@ -9,7 +10,7 @@ export interface Typed {
   readonly err: string;
 }
 
-export type Changed = Partial<Omit<SubcommandDeps, "readOnlyDisk">>;
+export type Changed = Partial<Omit<SubcommandDeps, "readOnlyDisk"> & Pick<ClientDeps, "loadHeal">>;
 
 /** The result of a subcommand that prints only this error. */
 export const failed = (message: string, code = 1): Typed => ({ code, out: "", err: `Error: ${message}\n` });

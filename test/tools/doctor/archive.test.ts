@@ -26,7 +26,10 @@ async function pageOf(changes: Partial<ArchiveStatus> = {}): Promise<string> {
 
 /** The first page is the leader's, and the last one is repeated. No member has sent a snapshot. */
 function examine(pages: (string | undefined)[], { uptimeMs = 100 * HOUR_MS, problems = STATUS.problems } = {}) {
-  const condition = { state: { name: "serving" }, archiveProblems: archiveProblemsOf({ ...STATUS, problems }) } as const;
+  const condition = {
+    state: { name: "serving" },
+    archiveProblems: archiveProblemsOf({ ...STATUS, problems }),
+  } as const;
   const members = IDS.map((id, at) => {
     const page = pages[Math.min(at, pages.length - 1)];
     if (page === undefined) return [id, SILENT];

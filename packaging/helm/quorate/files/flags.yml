@@ -101,7 +101,6 @@
 - grpc-keepalive-interval
 - grpc-keepalive-min-time
 - grpc-keepalive-timeout
-- grpc-processes
 - heal
 - heartbeat-interval
 - host-whitelist
@@ -161,7 +160,6 @@
 - replica
 - retry-interval
 - root-password-file
-- rpc-transport
 - scrub-interval
 - self-signed-cert-validity
 - snapshot

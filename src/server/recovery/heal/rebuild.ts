@@ -1,6 +1,6 @@
 /**
- * `quorate heal --endpoints` and `quorate rebuild` repair a member (repair.ts) with the state of a member that the operator chooses.
- * They get that state as a client, because neither an etcd nor a member with the alarm CORRUPT sends it to a peer that asks.
+ * `quorate heal --endpoints` repairs a member (repair.ts) with the state of a member that the operator chooses.
+ * It gets that state as a client, because neither an etcd nor a member with the alarm CORRUPT sends it to a peer that asks.
  */
 import { createHash } from "node:crypto";
 import type { Backend } from "../../../../storage/backend.ts";
@@ -38,12 +38,8 @@ export interface RebuildDeps extends RepairDeps {
   /** Whether the operator accepts the loss of data that only this member has. */
   readonly discardsOwnData: boolean;
   readonly say: (text: string) => void;
-  /** Asks the operator, and rejects unless the loss is accepted. Without this function, such a loss is refused. */
-  readonly acceptLoss?: (objection: string) => Promise<void>;
-  /** Data without visible damage may be an older copy, so its log is replaced too if a majority runs without the member. */
-  readonly distrustsWholeData?: boolean;
-  /** The damaged store is kept as `state.damaged-` followed by this, and otherwise in `damaged-N`. */
-  readonly time?: string;
+  /** Asks the operator, and rejects unless the loss is accepted. */
+  readonly acceptLoss: (objection: string) => Promise<void>;
 }
 
 export interface Rebuilt extends Installed {
@@ -60,7 +56,6 @@ export async function rebuildState(
 ): Promise<Rebuilt> {
   const { disk, say } = deps;
   const { walDir } = places;
-  const memberDir = memberDirOf(places);
   const { metadata: ids } = await knownOfWal(disk, walDir);
   if (ids === undefined) {
     throw new RebuildError(
@@ -76,7 +71,7 @@ export async function rebuildState(
     for (const source of sources) {
       try {
         const point = await receive(source, repair, ids, deps);
-        const installed = await repair.install(point, deps.time && `${memberDir}/state.damaged-${deps.time}`);
+        const installed = await repair.install(point);
         return { memberId: ids.nodeID, from: source.endpoint, point, ...installed };
       } catch (error) {
         await disk.removeTree(incomingDirOf(places));
@@ -86,7 +81,7 @@ export async function rebuildState(
     }
     throw new RebuildError(`no endpoint has the state that this member needs; ${failures.join("; ")}`);
   };
-  await disk.makeDirectory(memberDir);
+  await disk.makeDirectory(memberDirOf(places));
   return await withDataLocks(disk, places, async () => {
     say("reading the state store of this member");
     for (;;) {
@@ -106,7 +101,8 @@ async function receive(source: StateSource, repair: Repair, ids: WalMetadata, de
     );
   }
   if (memberId === ids.nodeID) throw new RebuildError("this endpoint is the member itself; use another one");
-  if (deps.distrustsWholeData && repair.isStoreWhole && (await hasQuorum(source))) repair.distrustLog();
+  // Data without visible damage may be an older copy, so its log is replaced too if a majority runs without the member.
+  if (repair.isStoreWhole && (await hasQuorum(source))) repair.distrustLog();
   const floor = repair.neededIndex === undefined ? await source.commit().catch(noMajority) : 0;
   say(`fetching the state of member ${hexId(memberId)} at ${source.endpoint}`);
   const directory = repair.receivingDir;
@@ -121,12 +117,8 @@ async function receive(source: StateSource, repair: Repair, ids: WalMetadata, de
     say("creating the state store");
     await adoptStore(bolt, backend, goOn);
     const objection = await closing(backend.snapshot(), (rows) => repair.lossThrough(rows, { index, term }));
-    if (objection !== undefined) await deps.acceptLoss?.(objection);
-    if (objection === undefined || deps.acceptLoss !== undefined) return { index, term };
-    throw new RebuildError(
-      `${objection}. Nothing was changed. To keep this member's data, start it, disarm the alarm CORRUPT, and rebuild the other ` +
-        "members from it. To give it up, add --discard-own-data",
-    );
+    if (objection !== undefined) await deps.acceptLoss(objection);
+    return { index, term };
   };
   await disk.makeDirectory(directory);
   return await stage(disk, directory, async () => {
@@ -152,8 +144,8 @@ function sourceFailed(error: Error): never {
 
 function noMajority(error: Error): never {
   throw new RebuildError(
-    `the log of this member is damaged or incomplete, so a majority must work without it (${error.message}). quorate heal ` +
-      "needs no majority if other members have the damaged entries",
+    `the log of this member is damaged or incomplete, so a majority must work without it (${error.message}). Without ` +
+      "--endpoints, the command needs no majority if other members have the damaged entries",
   );
 }
 

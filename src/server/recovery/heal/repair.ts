@@ -1,6 +1,6 @@
 /**
- * Repairs the data of a stopped member, for --heal, `quorate heal` and `quorate rebuild`. These only differ in how they reach the
- * other members. The repair replaces as little as it can:
+ * Repairs the data of a stopped member, for --heal and `quorate heal`. The callers only differ in how they reach the other
+ * members. The repair replaces as little as it can:
  *
  * 1. Damaged revisions and log entries, by copies from any members (`patchStore`, `patchLog`).
  * 2. The state store, by that of any member, if the log is intact (kept-log.ts).
@@ -260,10 +260,10 @@ export class Repair {
     return this.#keptLog && misfitOf(point, this.#keptLog);
   }
 
-  /** Puts the state in `receivingDir` in place. If only the store is replaced, it moves to `storeAside` or to `damaged-N`. */
-  async install(point: LogPoint, storeAside?: string): Promise<Installed> {
+  /** Puts the state in `receivingDir` in place. If only the store is replaced, it moves to `damaged-N`. */
+  async install(point: LogPoint): Promise<Installed> {
     await this.close();
-    if (this.#keptLog !== undefined) return await this.#replaceStore(this.#keptLog, point, storeAside);
+    if (this.#keptLog !== undefined) return await this.#replaceStore(this.#keptLog, point);
     const timeline = this.timeline.history ?? this.donorTimeline;
     const known = { ids: must(this.ids, "the ids of the member"), hardState: this.hardState, history: timeline };
     const kind = this.#deps.givesUpAll ? "removed" : "damaged";
@@ -271,7 +271,7 @@ export class Repair {
   }
 
   /** The former store returns if this fails. */
-  async #replaceStore(log: LogContent, point: LogPoint, storeAside?: string): Promise<Installed> {
+  async #replaceStore(log: LogContent, point: LogPoint): Promise<Installed> {
     const places = this.#places;
     const { disk } = this.#deps;
     const walOptions = { segmentBytes: places.walSegmentBytes };
@@ -287,7 +287,7 @@ export class Repair {
     const startsAnew = !contains(log, point);
     const aside: string[] = [];
     try {
-      if (await hasStore(disk, places)) aside.push(storeAside ?? `${await memberAside(disk, places)}/state`);
+      if (await hasStore(disk, places)) aside.push(`${await memberAside(disk, places)}/state`);
       await install(disk, places, {
         ...(startsAnew ? { record: restartLog } : { marker: MARKS.rebuilt, record: syncLog }),
         aside: aside.map((path) => [state, path]),

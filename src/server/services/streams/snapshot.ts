@@ -70,8 +70,5 @@ async function tryToCatchUp(
 function refuseOtherTimeline(server: Server, rebuilt: string): void {
   const own = server.measure().histories[0]?.claim;
   if (own === rebuilt) return;
-  throw new ApiError(
-    Code.FailedPrecondition,
-    `quorate: it has the timeline ${own}, and the member to rebuild ${rebuilt}`,
-  );
+  throw new ApiError(Code.FailedPrecondition, `quorate: it has the timeline ${own}, and the member to heal ${rebuilt}`);
 }

@@ -1,4 +1,4 @@
-/** The flags with which `adopt --check`, `heal` and `rebuild` reach running members. */
+/** The flags with which `adopt --check` and `heal` reach running members. */
 import { createProgress } from "../../../platform/logging/progress.ts";
 import { withSharedTls } from "../../../platform/network/address.ts";
 import type { Terminal } from "../deps.ts";

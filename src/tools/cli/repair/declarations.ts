@@ -1,7 +1,7 @@
 /** The commands that examine and repair data. Their code is in local.js, except for heal/heal-process.ts. */
 import { type Command, withStores } from "../command.ts";
 import { flag } from "../flags.ts";
-import { ACCESS_NOTE, accessFlags, dataFlags, jsonFlags } from "../shared-flags.ts";
+import { accessFlags, dataFlags, jsonFlags } from "../shared-flags.ts";
 
 export const inspect: Command = {
   args: "DATA-DIR[,WAL-DIR]...",
@@ -65,29 +65,6 @@ export const heal: Command = {
   takesMemberFlags: true,
   usageExitCode: 2,
   run: async (invocation) => (await import("./heal/heal.ts")).heal(invocation),
-};
-
-export const rebuild: Command = {
-  args: "--data-dir DIR --endpoints URL[,URL]",
-  about: "repair a stopped member from a member that you choose",
-  notes: [
-    "It remains for scripts: `quorate heal --endpoints` does the same. It takes the",
-    "whole state of one running member, through its client URL. It needs a leader",
-    "only if the log cannot be kept. The damaged store is renamed, not deleted. A",
-    "store that has more data than the other member is not replaced.",
-    ACCESS_NOTE,
-  ],
-  flags: [
-    flag("data-dir", "the member's data directory", "text"),
-    flag("wal-dir", "its log, if that is elsewhere", "text"),
-    flag("wal-segment-bytes", "the value with which the member is started", "text"),
-    flag("endpoints", "client URLs of other members, which are tried in turn", "text"),
-    ...accessFlags,
-    flag("discard-own-data", "replace the store even if it has data that the other lacks"),
-  ],
-  examples: ["--data-dir /var/lib/quorate --endpoints http://10.0.0.2:2379"],
-  usageExitCode: 2,
-  run: withStores(async () => (await import("./heal/rebuild.ts")).rebuild),
 };
 
 export const forceNewCluster: Command = {

@@ -213,7 +213,7 @@ const isCorrupt = ({ alarms }: ClusterState, { id }: MemberState): boolean =>
   alarms.some(({ kind, member }) => kind === "CORRUPT" && member === id);
 
 const corruptText = (member: MemberState): string =>
-  `${nameOf(member)} has the alarm CORRUPT, and may have data that the others lack. Rebuild or heal it instead; the Health page has the steps.`;
+  `${nameOf(member)} has the alarm CORRUPT, and may have data that the others lack. Heal it instead; the Health page has the steps.`;
 
 /** The voter that takes over from a leader that is removed. */
 export const successorOf = (state: ClusterState): MemberState | undefined =>
@@ -242,7 +242,7 @@ function remove(state: ClusterState, member: MemberState): Plan {
   const corrupt = remaining.filter((voter) => isCorrupt(state, voter));
   if (corrupt.length > 0 && remaining.every((voter) => corrupt.includes(voter) || !voter.isWorking)) {
     throw new Refusal(
-      `Only voters with the alarm CORRUPT would work. First rebuild or heal ${namesOf(corrupt)}; the Health page has the steps.`,
+      `Only voters with the alarm CORRUPT would work. First heal ${namesOf(corrupt)}; the Health page has the steps.`,
     );
   }
   return {
@@ -390,7 +390,7 @@ function disarm(state: ClusterState): Plan {
     warnings: present(
       ...full,
       alarms.some(({ kind }) => kind === "CORRUPT") &&
-        "Disarm CORRUPT only after the member was rebuilt or healed. Otherwise it serves wrong data to clients.",
+        "Disarm CORRUPT only after the member was healed. Otherwise it serves wrong data to clients.",
     ),
   };
 }

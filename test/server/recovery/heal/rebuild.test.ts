@@ -102,7 +102,7 @@ function deps(disk: Disk = unsynced, signal = new AbortController().signal): Reb
     openStore: inspectLevelBackend,
     discardsOwnData: false,
     say: () => undefined,
-    time: "now",
+    acceptLoss: (objection) => Promise.reject(new Error(objection)),
   };
 }
 
@@ -138,8 +138,14 @@ async function writeStore(memberDir: string, fill: (backend: Backend) => void): 
   return memberDir;
 }
 
+const withoutQuorum = (source: StateSource): StateSource => ({
+  ...source,
+  commit: () => Promise.reject(new Error("no leader")),
+});
+
+/** Its store has an invalid row. */
 async function damagedMember(): Promise<string> {
-  return writeStore(await logOf("a", 20, 12), (backend) => backend.put("key", revisionKey(2, 0), Buffer.from("b")));
+  return writeStore(await logOf("a", 20, 12), (store) => store.put("members", "7", Buffer.from("{")));
 }
 
 /** Puts one key per letter, each in a revision of its own. */
@@ -163,7 +169,12 @@ const putting =
       backend.put("meta", row, encodeRevision(compacted));
   };
 
-describe("quorate rebuild with a store that can be read", () => {
+describe.each([true, false])("a store that can be read, beside a quorum: %s", (hasQuorum) => {
+  async function sourcesAt(index: number, fill: (backend: Backend) => void): Promise<StateSource[]> {
+    const source = await sourceAt(index, 3, { fill });
+    return [hasQuorum ? source : withoutQuorum(source)];
+  }
+
   async function memberWith(letters: string): Promise<string> {
     return writeStore(await logOf("a", 20, 20), (backend) => {
       for (const [bucket, key, value] of rows(12, 3, [OWN, OTHER])) backend.put(bucket, key, value);
@@ -190,18 +201,18 @@ describe("quorate rebuild with a store that can be read", () => {
     ["more keys, and the other has compacted", 20, putting("xxxxxx", 7), "this member has MORE keys"],
   ])("changes nothing if the store has %s, unless the operator chooses so", async (_what, index, fill, message) => {
     const memberDir = await memberWith("abcd");
-    const sources = [await sourceAt(index, 3, { fill })];
+    const sources = await sourcesAt(index, fill);
     await expect(rebuildState(placesOf(memberDir), sources, deps())).rejects.toThrow(message);
     expect(readdirSync(memberDir).filter((name) => name.startsWith("state"))).toEqual(["state"]);
     expect(await startable(memberDir)).toMatchObject({ applied: 12 });
     const { aside } = await rebuildState(placesOf(memberDir), sources, { ...deps(), discardsOwnData: true });
-    expect(aside).toEqual([join(memberDir, "state.damaged-now")]);
+    expect(aside).toEqual([join(root, "a", hasQuorum ? "damaged-1" : "damaged-1/member/state")]);
   });
 
   test("changes nothing if there is no room for the temporary copy from which the store is read", async () => {
     const memberDir = await memberWith("abcd");
     const openStore = () => Promise.reject(Object.assign(new Error("no space left"), { code: "ENOSPC" }));
-    const sources = [await sourceAt(12, 3, { fill: putting("x") })];
+    const sources = await sourcesAt(12, putting("x"));
     await expect(rebuildState(placesOf(memberDir), sources, { ...deps(), openStore })).rejects.toThrow("no space left");
     expect(readdirSync(memberDir).sort()).toEqual(["state", "wal"]);
     const place = { dataDir: join(root, "a"), walDir: join(memberDir, "wal") };
@@ -215,19 +226,28 @@ describe("quorate rebuild with a store that can be read", () => {
     ["has changes that the store has lost", 12, putting("abcdef")],
   ])("replaces it if the other member %s", async (_what, index, fill) => {
     const memberDir = await memberWith("abcd");
-    await rebuildState(placesOf(memberDir), [await sourceAt(index, 3, { fill })], deps());
-    expect(await startable(memberDir)).toMatchObject({ applied: index });
+    await rebuildState(placesOf(memberDir), await sourcesAt(index, fill), deps());
+    // Data without visible damage may be an older copy, so a quorum also replaces the log.
+    expect(await startable(memberDir)).toMatchObject({ applied: index, last: hasQuorum ? index : 20 });
+  });
+
+  test("replaces it if a revision is invalid", async () => {
+    const memberDir = await writeStore(await logOf("a", 20, 12), (store) =>
+      store.put("key", revisionKey(2, 0), Buffer.from("b")),
+    );
+    await rebuildState(placesOf(memberDir), await sourcesAt(15, putting("a")), deps());
+    expect(await startable(memberDir)).toMatchObject({ applied: 15, last: hasQuorum ? 15 : 20 });
   });
 });
 
-describe("quorate rebuild", () => {
+describe("a damaged or missing store", () => {
   test("a log that contains the point is kept, and the damaged store is renamed", async () => {
     const memberDir = await damagedMember();
     const rebuilt = await rebuildState(placesOf(memberDir), [await sourceAt(15, 3)], deps());
     expect(rebuilt).toMatchObject({ memberId: OWN, point: { index: 15, term: 3 }, startsAnew: false });
-    expect(rebuilt.aside).toEqual([`${memberDir}/state.damaged-now`]);
+    expect(rebuilt.aside).toEqual([join(root, "a", "damaged-1/member/state")]);
     expect(await startable(memberDir)).toEqual({ applied: 15, last: 20, start: 0, hard: `3 ${OWN} 12` });
-    expect(readdirSync(memberDir).sort()).toEqual(["rebuilt", "state", "state.damaged-now", "wal"]);
+    expect(readdirSync(memberDir).sort()).toEqual(["rebuilt", "state", "wal"]);
   });
 
   test("a log that ends before the point, or has another entry there, restarts after it and keeps term and vote", async () => {
@@ -288,14 +308,6 @@ describe("quorate rebuild", () => {
     },
   );
 
-  test("a store with an invalid row in its table is replaced", async () => {
-    const memberDir = await writeStore(await logOf("a", 20, 12), (store) =>
-      store.put("members", "7", Buffer.from("{")),
-    );
-    await rebuildState(placesOf(memberDir), [await sourceAt(15, 3)], deps());
-    expect(await startable(memberDir)).toMatchObject({ applied: 15, last: 20 });
-  });
-
   test("a refused rebuild does not change the member", async () => {
     const memberDir = await damagedMember();
     const refused = async (source: StateSource, why: RegExp | string): Promise<void> => {
@@ -337,7 +349,7 @@ describe("quorate rebuild", () => {
     await expect(done).rejects.toThrow("no space left");
     expect(readdirSync(memberDir).sort()).toEqual(["state", "wal"]);
     const rebuilt = await rebuildState(placesOf(memberDir), [await sourceAt(30, 3)], deps());
-    expect([rebuilt.startsAnew, rebuilt.aside]).toEqual([true, [`${memberDir}/state.damaged-now`]]);
+    expect([rebuilt.startsAnew, rebuilt.aside]).toEqual([true, [join(root, "a", "damaged-2/member/state")]]);
   });
 });
 
@@ -352,8 +364,8 @@ test.each([
     await wal.append(batch(entries(3, 18, 3), state(3, 12, OWN)));
     await wal.close();
     await writeFile(origin.disk, "/a/member/state/DAMAGED", "");
-    const rebuild = ({ deps: { disk, openBackend } }: Machine, time = "now"): Promise<unknown> =>
-      rebuildState(places, [source], { ...deps(disk), openBackend, openStore: async () => undefined, time });
+    const rebuild = ({ deps: { disk, openBackend } }: Machine): Promise<unknown> =>
+      rebuildState(places, [source], { ...deps(disk), openBackend, openStore: async () => undefined });
     const started = async (machine: Machine) => {
       const booted = await machine.start();
       await release(booted);
@@ -375,7 +387,7 @@ test.each([
         // If the damaged store was renamed and no other is in place yet, the member applies its whole log.
         expect(plain).toEqual(plain.applied === 0 ? { ...rebuilt, applied: 0, last: 20 } : rebuilt);
       }
-      await rebuild(survivor, "again");
+      await rebuild(survivor);
       expect(await started(survivor)).toEqual(rebuilt);
     }
     expect(refusals).toBeGreaterThan(0);

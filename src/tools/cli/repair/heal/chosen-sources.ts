@@ -61,7 +61,6 @@ export class ChosenSources {
       openBackend,
       openStore: (path) => openBackend(path, undefined, true),
       discardsOwnData: operator.discardsOwnData,
-      distrustsWholeData: true,
       acceptLoss: (objection) => askAboutStore(config, operator, objection),
       say: (text) => log.info({}, text),
     });

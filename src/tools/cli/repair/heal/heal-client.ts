@@ -5,6 +5,7 @@ import type { Connection } from "../../../../client/connection.ts";
 import type { Endpoint } from "../../../../client/endpoint.ts";
 import { RequestError } from "../../../../client/request-error.ts";
 import { loginAdvice, openSession } from "../../connection/cluster-access.ts";
+import { whyUntimely } from "../../connection/own-certificate.ts";
 import type { Access, Session } from "../../connection/session.ts";
 import type { Terminal } from "../../deps.ts";
 import type { Flags } from "../../flags.ts";
@@ -63,6 +64,8 @@ export class HealClient {
 
   async openSources(endpoints: readonly string[], warn: (text: string) => void): Promise<ChosenSource[]> {
     const access = await this.#access;
+    const untimely = await whyUntimely(await access.secureContext());
+    if (untimely !== undefined) warn(untimely);
     return await Promise.all(endpoints.map((endpoint) => openSource(this.#session, endpoint.trim(), access, warn)));
   }
 

@@ -11,11 +11,9 @@ import type { HealOperator } from "./operator.ts";
 export const heal: Run = async (invocation) => {
   const { args, flags, deps } = invocation;
   checkSyntax(invocation);
+  const clientFlags = checkedUsage(() => clientFlagsOf(flags));
   const healOnce = await deps.loadHeal(args);
-  const client = await HealClient.open(
-    checkedUsage(() => clientFlagsOf(flags)),
-    deps,
-  );
+  const client = await HealClient.open(clientFlags, deps);
   const endpoints = flags.given.get("endpoints")?.split(",");
   const operator: HealOperator = {
     discardsOwnData: flags.bool("discard-own-data"),

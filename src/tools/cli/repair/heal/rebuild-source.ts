@@ -1,10 +1,12 @@
 import { rpcs } from "../../../../../proto/generated/services.ts";
+import { messageOf } from "../../../../../storage/is-error.ts";
 import { REBUILD_METADATA } from "../../../../api/rebuild-metadata.ts";
 import { isStuck, requestErrorOf } from "../../../../client/request-error.ts";
+import { loginAdvice } from "../../connection/cluster-access.ts";
 import type { Access, Session } from "../../connection/session.ts";
 import type { ChosenSource } from "./operator.ts";
 
-/** Returns the member at this address as a source for `heal` and `rebuild`. It connects with its first call. */
+/** Returns the member at this address as a source for `heal --endpoints`. It connects with its first call. */
 export async function openSource(
   session: Session,
   address: string,
@@ -26,19 +28,19 @@ export async function openSource(
     endpoint: address,
 
     async identify() {
-      const { header } = await status().catch(retryWithoutLogin);
+      const { header } = await status().catch(retryWithoutLogin).catch(adviseLogin);
       if (header === undefined) throw new Error("it does not say who it is");
       return header;
     },
 
     async peerUrls() {
-      const { header, members } = await connection.callAt(endpoint, rpcs.ClusterMemberList, {});
+      const { header, members } = await connection.callAt(endpoint, rpcs.ClusterMemberList, {}).catch(adviseLogin);
       return members.find(({ ID }) => ID === header?.memberId)?.peerURLs ?? [];
     },
 
     /** A request for the list of alarms goes through the log, also in etcd. */
     async commit() {
-      await connection.callAt(endpoint, rpcs.MaintenanceAlarm, {});
+      await connection.callAt(endpoint, rpcs.MaintenanceAlarm, {}).catch(adviseLogin);
       return (await status()).raftAppliedIndex;
     },
 
@@ -50,8 +52,13 @@ export async function openSource(
       try {
         for await (const { blob } of call) yield blob;
       } catch (error) {
-        throw requestErrorOf(error);
+        adviseLogin(requestErrorOf(error));
       }
     },
   };
+}
+
+function adviseLogin(error: unknown): never {
+  const message = messageOf(error);
+  throw new Error(message + loginAdvice(message), { cause: error });
 }
