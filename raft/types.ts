@@ -269,11 +269,7 @@ export interface LogRead {
 
 export interface ReadPoint {
   readonly id: Uint8Array;
-  /**
-   * A read that waits until this index is applied sees every write that was acknowledged before the read was requested.
-   * A leader of release 0.5.0 may name an uncommitted entry, and the log of a later leader may end before it.
-   * So a waiting read asks each new leader again.
-   */
+  /** A read that waits until this index is applied sees every write that was acknowledged before the read was requested. */
   readonly index: number;
 }
 

@@ -10,5 +10,9 @@ export const QUORATE_COMMIT: string = typeof BUILT_FROM === "undefined" ? "none"
 /** Both in one word. Semantic versioning ignores what follows the plus sign. */
 export const QUORATE_BUILD = QUORATE_COMMIT === "none" ? QUORATE_VERSION : `${QUORATE_VERSION}+${QUORATE_COMMIT}`;
 
+/** Continues a sentence that begins with a member. Its data opens, but it must not run beside members of this release. */
+export const TOO_OLD =
+  "runs a release of Quorate that is too old: a rolling upgrade goes through 0.7.0, so upgrade that member first";
+
 /** The release of etcd that members of a new cluster report. */
 export const ETCD_API_VERSION = "3.6.14";

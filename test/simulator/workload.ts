@@ -1,11 +1,10 @@
 import { rpcs } from "../../proto/generated/services.ts";
 import { Code } from "../../src/api/errors.ts";
 import { type Call, calls, keepAliveOutcomeOf, membersCall, outcomeOf } from "./calls.ts";
-import { hasOnlyConditions, minTtlSeconds } from "./checkers/model.ts";
+import { minTtlSeconds } from "./checkers/model.ts";
 import { isAlarmRefusal } from "./checkers/model-alarms.ts";
 import type { Outcome } from "./history.ts";
 import { keepLeases } from "./keeper.ts";
-import { currentProgram } from "./program.ts";
 import type { Random } from "./random.ts";
 import { type Knowledge, Requests, remember } from "./requests.ts";
 import type { Simulation } from "./simulation.ts";
@@ -164,12 +163,8 @@ export class Workload {
       case "put":
       case "deleteRange":
         return send(calls[kind](requests[kind]()));
-      case "txn": {
-        const txn = requests.txn();
-        // Releases up to 0.5 answer conditions alone from their own state.
-        const isReleased = this.#deps.cluster.machines[member - 1]?.program !== currentProgram;
-        return send(calls.txn(isReleased && hasOnlyConditions(txn) ? { ...txn, compare: [] } : txn));
-      }
+      case "txn":
+        return send(calls.txn(requests.txn()));
       case "range":
         return send(calls.range(requests.readRange("now")));
       case "serializableRange":

@@ -369,9 +369,7 @@ export class Healing {
       const { status, body } = await this.#deps.askPeer(url, path, requestTimeoutMs(this.#deps.config));
       const text = body.toString().trim();
       if (status === 200 && /^[1-9]\d*$/.test(text)) return { index: Number(text) };
-      // Quorate 0.2 only sends a state with a new entry.
-      if (status === 400 && neededIndex !== undefined) return await this.#ask(url, ids);
-      return { refusal: status === 404 ? "it is an etcd or Quorate 0.1, which cannot heal others" : text };
+      return { refusal: status === 404 ? "it is an etcd, which cannot heal others" : text };
     } catch (error) {
       if (error instanceof PeerCallError) return { refusal: error.message };
       throw error;

@@ -35,6 +35,7 @@ import type { Passwords } from "./auth/passwords.ts";
 import { RootSetup } from "./auth/root-setup.ts";
 import { ClusterKeeper } from "./cluster/cluster-keeper.ts";
 import { type ClientCounts, Reconnections } from "./cluster/reconnections.ts";
+import { ReleaseCheck } from "./cluster/release-check.ts";
 import { diskDelayText } from "./cluster/resignation.ts";
 import { promoteIfMarked } from "./cluster/self-promotion.ts";
 import { SettingsCheck } from "./cluster/settings-check.ts";
@@ -285,6 +286,7 @@ function run(parts: MemberParts, autopilot: Autopilot | undefined, deps: MemberD
     new CountedChanges(replicator.observer),
     parts.peers,
     parts.settings,
+    new ReleaseCheck(replicator),
     ...(parts.audit ? [parts.audit] : []),
     ...(parts.archiver ? [parts.archiver] : []),
     ...(autopilot ? [autopilot] : []),

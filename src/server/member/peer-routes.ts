@@ -14,7 +14,7 @@ import { memberJson } from "../../../storage/stored-json.ts";
 import type { Credentials } from "../../api/caller.ts";
 import { ApiError, errors } from "../../api/errors.ts";
 import { hexId } from "../../api/ids.ts";
-import { ARCHIVE_REPORT, ARCHIVED_INDEX, type Report } from "../archive/member/report.ts";
+import { ARCHIVE_REPORT, type Report } from "../archive/member/report.ts";
 import { SETTINGS } from "../config/settings-question.ts";
 import { MEMBER_HEADER, type UntimedQuestion } from "../peer/question.ts";
 import type { HttpHeaders, PeerHttpAnswer, PeerHttpHandler } from "../peer/transport.ts";
@@ -150,11 +150,7 @@ function quorateRoutes(deps: PeerRouteDeps): Route[] {
 }
 
 function archiveRoutes({ archiver }: PeerRouteDeps): Route[] {
-  if (archiver === undefined) return [];
-  return [
-    serve(ARCHIVED_INDEX, () => text(200, String(archiver.report.shipped?.index ?? 0))),
-    serveJson(ARCHIVE_REPORT, () => archiver.report),
-  ];
+  return archiver === undefined ? [] : [serveJson(ARCHIVE_REPORT, () => archiver.report)];
 }
 
 function text(status: number, message: string): PeerHttpAnswer {

@@ -180,17 +180,9 @@ export class Reads {
     this.#confirmed = left;
   }
 
-  /**
-   * Asks the new leader again. The old one may have lost the current request. Or it runs release 0.5.0, and has answered with
-   * an index that it had not committed, and that the log of an idle cluster now never reaches.
-   */
-  leaderChanged(commitIndex: number): void {
+  /** Asks the new leader again, because the old one may have lost the current request. */
+  leaderChanged(): void {
     if (this.#rounds.length > 0) this.#repeat();
-    const doubtful = this.#confirmed.filter(({ index }) => index > commitIndex);
-    if (doubtful.length === 0) return;
-    this.#confirmed = this.#confirmed.filter(({ index }) => index <= commitIndex);
-    this.#waiting = [...doubtful.flatMap(({ readers }) => readers), ...this.#waiting];
-    this.#scheduleStart();
   }
 
   /** Fails the chosen reads of clients. The reads of the member itself go on. */

@@ -392,7 +392,7 @@ export class Replicator {
       this.log.info({}, `raft.node: ${hexId(this.memberId)} ${what} at term ${state.term}`);
       this.#node.wake();
     }
-    if (state.leader !== 0n) this.reads.leaderChanged(commitIndex(this.raft));
+    if (state.leader !== 0n) this.reads.leaderChanged();
     const leading = this.#renewLeading(state);
     for (const part of this.#parts) {
       part.roleChanged?.(state);

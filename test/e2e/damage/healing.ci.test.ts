@@ -105,7 +105,7 @@ test("a member heals under a leader that is an etcd, but not from one", async ()
   await Promise.all([donor.kill(), member.kill()]);
   await rm(member.dataDir, { recursive: true });
   const command = healOnce(member);
-  await command.logged("it is an etcd or Quorate 0.1");
+  await command.logged("it is an etcd, which cannot heal others");
   command.signal("SIGSTOP");
 
   await cluster.start([donor]);

@@ -24,7 +24,8 @@ test("a cluster of the last release with --join upgrades under load, heals and g
     await expectSameKeys(cluster);
     const names = cluster.members.map(({ name }) => name).sort();
     expect(await voters(cluster.member(0))).toBe(names.join());
-    for (const { log } of cluster.members) expect(log).not.toMatch(/contradicts the log|withdraws|was set back/);
+    for (const { log } of cluster.members)
+      expect(log).not.toMatch(/contradicts the log|withdraws|was set back|is too old/);
   };
   const switchTo = async (program: string, ...names: string[]): Promise<void> => {
     for (const former of names.map(named)) {

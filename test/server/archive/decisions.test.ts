@@ -227,7 +227,6 @@ const WRONG_CHECKSUM = { ...DAMAGE, hasReplayFailed: false, isKeptIntact: true, 
 
 test.each<[string, Outcome, Outcome, string, boolean]>([
   ["checksums after a failed replay", FAILED_REPLAY, { isReplayed: false }, "old", false],
-  ["checksums after damage that 0.4.0 has found", DAMAGE, { isReplayed: false }, "old", false],
   ["a replay after a failed replay", FAILED_REPLAY, { isReplayed: true }, "old", true],
   ["the checksums of a new base", FAILED_REPLAY, { isReplayed: false }, "new", true],
   ["the checksum of the kept base alone", FAILED_REPLAY, WRONG_CHECKSUM, "new", false],

@@ -112,7 +112,7 @@ const INVARIANTS: Record<string, (action: Action, given: Case) => boolean> = {
   "a new replica never becomes a voter by itself"(action, { config, peers, join }) {
     if (!config.join?.asReplica) return action.kind !== "bootstrap" || !peers.includes("waits with --replica");
     if (action.kind === "apply")
-      return runningMembers(join?.answers).some(({ url, orders }) => url === action.url && orders !== undefined);
+      return runningMembers(join?.answers).some((each) => each.url === action.url && each.hasReplicaFlag !== undefined);
     return !["bootstrap", "restore", "enter"].includes(action.kind);
   },
 

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { decide } from "../../../src/server/lifecycle/decide.ts";
 import type { Finding } from "../../../src/server/lifecycle/inspect.ts";
-import { NoReply } from "../../../src/server/lifecycle/joining/messages.ts";
+import { NoReply, type Presence } from "../../../src/server/lifecycle/joining/messages.ts";
 import { configWith } from "../datadir/machine.ts";
 import {
   disksOf,
@@ -30,6 +30,15 @@ describe("m1 with --join and without usable data", () => {
 
   test("asks the leader for a member record", () => {
     expect(m1([running(2, { leader: 3 }), m3.leads])).toEqual({ kind: "apply", url: url(3) });
+  });
+
+  test("asks no member that is too old", () => {
+    const tooOld = { ...m3.leads, presence: { ...(m3.leads.presence as Presence), hasReplicaFlag: undefined } };
+    expect(m1([running(2, { leader: 3 }), tooOld])).toEqual({ kind: "apply", url: url(2) });
+    expect(m1([m2.down, tooOld])).toMatchObject({
+      kind: "wait",
+      reason: expect.stringMatching(/^m3 .* through 0\.7\.0/),
+    });
   });
 
   test("heals if it has run before, and otherwise only joins", () => {

@@ -43,7 +43,7 @@ export function sitePeersAt(n: number, own: number): Record<string, Peer> {
     "is its clone": others["is its clone"],
     "waits with --replica": process(n, { application: { mayReplace: false, asReplica: true } }),
     "waits for a second voter": running(n, { leader: 0, members: [record(n), { ...unstarted(own), id: 99n }] }),
-    "knows no replicas": { ...leads, presence: { ...(leads.presence as Presence), orders: undefined } },
+    "is too old": { ...leads, presence: { ...(leads.presence as Presence), hasReplicaFlag: undefined } },
     "is a replica without a leader": running(n, { leader: 0, members: [record(own), replica(n)] }),
     "has changed a role": running(n, { members: [record(n), demoted] }),
     "was promoted": promoted(n, { members }),

@@ -45,6 +45,7 @@ export function process(n: number, more: Partial<Presence> = {}): { presence: Pr
       founders: initialMembers,
       phase: "empty",
       orders: 0,
+      hasReplicaFlag: false,
       ...more,
     },
   };
@@ -69,6 +70,7 @@ export function running(
     surplus: [],
     lastTerm: 2,
     lastIndex: 9,
+    appliedIndex: 9,
   };
   const phase = claim === "new" ? "empty" : "running";
   return {

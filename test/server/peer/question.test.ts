@@ -4,7 +4,7 @@ import { encode } from "../../../proto/codec.ts";
 import { LeaseKeepAliveResponse, LeaseTimeToLiveResponse } from "../../../proto/generated/etcdserverpb.ts";
 import { LeaseInternalResponse } from "../../../proto/generated/leasepb.ts";
 import { Entry, Message } from "../../../proto/generated/raftpb.ts";
-import { ARCHIVE_REPORT, ARCHIVED_INDEX } from "../../../src/server/archive/member/report.ts";
+import { ARCHIVE_REPORT } from "../../../src/server/archive/member/report.ts";
 import { SETTINGS } from "../../../src/server/config/settings-question.ts";
 import { VERSION } from "../../../src/server/member/cluster/cluster-version.ts";
 import { PROMOTION } from "../../../src/server/member/cluster/membership.ts";
@@ -43,12 +43,16 @@ interface Row {
 }
 
 const MEMBER_LIST = '[{"id":7,"name":"m7","peerURLs":["http://m7"]}]';
-const REPORT = { time: 1, ageMs: 0, retentionMs: 9, writers: [], isFit: true, hasKeys: false };
+const REPORT = { time: 1, ageMs: 0, writers: [], entries: [], isFit: true, hasKeys: false };
 const CUT_PROTOBUF = Buffer.of(0x0a, 0x05);
 
 const rows: Record<string, Row> = {
-  ARCHIVE_REPORT: { question: ARCHIVE_REPORT, valid: JSON.stringify(REPORT), answer: REPORT, invalid: "{}" },
-  ARCHIVED_INDEX: { question: ARCHIVED_INDEX, valid: "12\n", answer: 12, invalid: "1.5" },
+  ARCHIVE_REPORT: {
+    question: ARCHIVE_REPORT,
+    valid: JSON.stringify(REPORT),
+    answer: REPORT,
+    invalid: JSON.stringify({ ...REPORT, entries: undefined }),
+  },
   COPIES: {
     question: COPIES,
     valid: encode(Message, Message.create({ entries: [Entry.create({ index: 4 })] })),

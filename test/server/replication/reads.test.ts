@@ -135,23 +135,8 @@ test("requests to a distant leader are repeated later, but within an election ti
 
 test("a round is repeated at once at a new leader", async () => {
   await begin();
-  reads.leaderChanged(0);
+  reads.leaderChanged();
   expect(asked).toHaveLength(2);
-});
-
-test("a read whose index a new leader may never reach asks that leader again", async () => {
-  const committed = await begin();
-  await answer(0, 11);
-  const uncommitted = await begin();
-  await answer(1, 14);
-  reads.leaderChanged(11);
-  await env.settle();
-  reads.applied(11);
-  await answer(2, 12);
-  expect([committed.state, uncommitted.state]).toEqual([DONE, "waiting"]);
-  reads.applied(12);
-  await env.settle();
-  expect(uncommitted.state).toBe(DONE);
 });
 
 test("G-14: a read without an answer fails with 'request timed out' after the request timeout", async () => {

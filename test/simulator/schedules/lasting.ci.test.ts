@@ -70,10 +70,9 @@ test("a leader that drops large messages resigns as soon for a huge write, and a
     }
   }));
 
-test.each([
-  ["Quorate 0.5", [REACH.path, ECHO.path]],
-  ["etcd", [REACH.path, ECHO.path, DISK_DELAY.path]],
-])("among peers with the routes of %s, a leader resigns for its link, but not for their disks", (_name, missing) =>
+const MISSING_IN_ETCD = [REACH.path, ECHO.path, DISK_DELAY.path];
+
+test("among peers with the routes of etcd, a leader resigns for its link, but not for their disks", () =>
   inCluster(async ([leader, ...others], stage) => {
     const term = termOf(others);
     for (const { pod } of others) pod.diskState.stalledUntil = stage.world.now + 5_000;
@@ -84,8 +83,7 @@ test.each([
     void tryPut(leader, "stuck", LARGE);
     await stage.sleep(5_500);
     expect(others.some(({ isLeader }) => isLeader)).toBe(true);
-  }, missing),
-);
+  }, MISSING_IN_ETCD));
 
 test("a new leader resigns as soon if its first entries do not cross its link", () =>
   inCluster(async ([leader, ...others], stage) => {

@@ -12,7 +12,16 @@ const records = ["1", "2", "3"].map((id) => ({
   urls: id === "1" ? urls : [],
   role: "voter" as const,
 }));
-const VIEW: View = { clusterId: "c", historyId: "a", memberId: "1", records, surplus: [], lastTerm: 2, lastIndex: 9 };
+const VIEW: View = {
+  clusterId: "c",
+  historyId: "a",
+  memberId: "1",
+  records,
+  surplus: [],
+  lastTerm: 2,
+  lastIndex: 9,
+  appliedIndex: 9,
+};
 
 interface Survivor {
   /** Its revision until it is forced, and afterwards. */
@@ -28,7 +37,7 @@ async function force({ before, after, refuses }: Survivor, openingMs = 0): Promi
   let opensUntil = openingMs;
   let view: View = { ...VIEW, revision: before };
   const presence = (): Presence => {
-    const process = { processId: "p", name: "m1", urls, founders: urls };
+    const process = { processId: "p", name: "m1", urls, founders: urls, hasReplicaFlag: false };
     return { ...process, phase: "starting", view: env.now() < opensUntil ? undefined : view };
   };
   const askPeer = async (_url: string, _path: string, _timeoutMs: number, sent: Buffer = Buffer.alloc(0)) => {
@@ -55,10 +64,6 @@ async function force({ before, after, refuses }: Survivor, openingMs = 0): Promi
 test("waits for a survivor that is reading its data, but not forever", async () => {
   expect(await force({ before: 5, after: 2e9 }, 10_000)).toContain("The revision is now 2000000000");
   expect(await force({ before: 5, after: 2e9 }, Number.POSITIVE_INFINITY)).toContain("http://m1:2380 is starting");
-});
-
-test("refuses a survivor that cannot raise the revision", async () => {
-  expect(await force({})).toMatch(/Upgrade that member.*--keep-revision; nothing was changed/);
 });
 
 test("fails if the survivor leads without a raised revision", async () => {

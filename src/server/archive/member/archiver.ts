@@ -72,7 +72,6 @@ export class Archiver implements Part {
     const { position, upkeep } = state.leadership ?? {};
     return {
       time: Math.floor(replicator.env.wallClock()),
-      retentionMs: Math.ceil(settings.retentionMs),
       archiveId: state.archiveId,
       shipped: state.shipped,
       sealed: position?.end?.seal && { history: position.place.history, index: position.end.index },

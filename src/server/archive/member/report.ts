@@ -30,11 +30,11 @@ export interface Outcome {
   readonly neededBase?: "plain" | "after damage" | undefined;
   /** Why the base `Task.kept` is useless. */
   readonly keptFailure?: string | undefined;
-  /** The base `Task.kept` can be restored, although the verification has not passed. 0.4.0 never says so. */
+  /** The base `Task.kept` can be restored, although the verification has not passed. */
   readonly isKeptIntact?: boolean | undefined;
   /** `isKeptIntact` comes from a replay, and not only from a checksum. */
   readonly isKeptReplayed?: boolean | undefined;
-  /** Whether a replay has found a fault that checksums do not show. 0.4.0 does not tell. */
+  /** Whether a replay has found a fault that checksums do not show. */
   readonly hasReplayFailed?: boolean | undefined;
 }
 
@@ -49,10 +49,8 @@ export interface FailedReplay {
 }
 
 export interface Report {
-  /** The wall clock of the member, without a correction. Only members before 0.6 use it. */
+  /** The wall clock of the member, without a correction. No member uses it, but 0.7.0 rejects a report without it. */
   readonly time: number;
-  /** Its --archive-retention. Only members of 0.5 use it. */
-  readonly retentionMs?: number | undefined;
   readonly archiveId?: string | undefined;
   readonly shipped?: TimelinePoint | undefined;
   /** Only from the leader: the end of the archive, if it has a seal. */
@@ -60,8 +58,8 @@ export interface Report {
   readonly ageMs: number;
   /** The recent writers of this cluster. */
   readonly writers: readonly string[];
-  /** The entries of this cluster with which the archive may end. 0.4.0 does not report them. */
-  readonly entries?: readonly EntryId[] | undefined;
+  /** The entries of this cluster with which the archive may end. */
+  readonly entries: readonly EntryId[];
   readonly content: ArchiveStatus["content"];
   readonly verified?: (NonNullable<ArchiveStatus["verified"]> & { readonly through: TimelinePoint }) | undefined;
   /** The problems that concern the whole cluster. */
@@ -89,13 +87,12 @@ export const isFailedReplay = shape<FailedReplay>({
 
 const isReport = shape<Report>({
   time,
-  retentionMs: optional((value) => count(value) && Number(value) > 0),
   archiveId: optional(text),
   shipped: optional(isTimelinePoint),
   sealed: optional(isTimelinePoint),
   ageMs: count,
   writers: list(text),
-  entries: optional(list(isEntryId)),
+  entries: list(isEntryId),
   content: optional(shape<NonNullable<Report["content"]>>({ isEncrypted: flag, restoresFrom: time })),
   verified: optional(
     shape<NonNullable<Report["verified"]>>({ agoMs: count, isReplayed: flag, through: isTimelinePoint }),
@@ -133,27 +130,19 @@ export const ARCHIVE_REPORT: Question<Report> = {
   read: ({ body }) => parseAs(isReport, body),
 };
 
-/** The answer is the index up to which the archive is complete. 0.3.0 has only this route. */
-export const ARCHIVED_INDEX: Question<number> = {
-  method: "GET",
-  path: "/quorate/archive",
-  timeoutMs: (electionMs) => electionMs,
-  read: ({ body }) => parseAs((value): value is number => count(value), body),
-};
-
 interface Asker {
   readonly replicator: Replicator;
   readonly signal: AbortSignal;
 }
 
 /** A missing answer is not logged. The lag and the age of the verification show a lasting silence. */
-export function askPeer<Answer>({ replicator, signal }: Asker, peer: bigint, question: Question<Answer>) {
+export function askForReport({ replicator, signal }: Asker, peer: bigint) {
   const { transport, electionMs } = replicator;
   // The archiver outlives the scope of the replicator, for its last upload.
-  return ask({ transport, electionMs, scope: { signal } }, peer, question);
+  return ask({ transport, electionMs, scope: { signal } }, peer, ARCHIVE_REPORT);
 }
 
-export const reportOf = (context: Asker, peer: bigint) => askPeer(context, peer, ARCHIVE_REPORT).then(answerIn);
+export const reportOf = (context: Asker, peer: bigint) => askForReport(context, peer).then(answerIn);
 
 /** Returns the reports of all peers that answer. */
 export async function reportsOfPeers(context: Asker) {

@@ -2,7 +2,7 @@
 import { hexId } from "../../../api/ids.ts";
 import { asTimeline, type Timeline } from "../../datadir/timeline/timeline-file.ts";
 import type { Identity } from "../inspect.ts";
-import type { Presence, View } from "../joining/messages.ts";
+import type { Presence } from "../joining/messages.ts";
 import { isAt, runningMembers } from "../joining/presences.ts";
 import type { Action, Follow, Retire, Situation } from "./actions.ts";
 import { fromPeers } from "./which-peer-heals.ts";
@@ -19,7 +19,7 @@ export function afterMeeting(own: Own, member: Presence): Follow | Retire | unde
   const successor = asTimeline(view?.promotion);
   // Without a leader, the successor can neither serve the clients nor give its state.
   if (view?.leaderId === undefined || successor === undefined) return undefined;
-  if (!isSupersededBy(own, successor, view)) return undefined;
+  if (!isSupersededBy(own, successor)) return undefined;
   if (!view.records.some((record) => record.id === own.replicaId && isAt(record, own.urls))) {
     return {
       kind: "retire",
@@ -30,21 +30,20 @@ export function afterMeeting(own: Own, member: Presence): Follow | Retire | unde
   return { kind: "follow", successor, member };
 }
 
-/** `peer` is the view of the other member, which has one of the two timelines, and must come to the same result. */
-export function isSupersededBy({ historyId, promotion }: Identity, other: Timeline, peer: View): boolean {
+export function isSupersededBy({ historyId, promotion }: Identity, other: Timeline): boolean {
   const { id, supersedes = [] } = other;
   if (historyId !== undefined && supersedes.includes(historyId)) return true;
   if (promotion?.supersedes === undefined || promotion.supersedes.includes(id)) return false;
   const isRival = promotion.supersedes.some((former) => supersedes.includes(former));
-  return isRival && outranks(other, promotion, peer);
+  return isRival && outranks(other, promotion);
 }
 
 /**
  * Of two failovers from one timeline, the one that began with the higher revision stays, so that the revision of the other's clients
  * does not fall. Otherwise the later one stays. Both sides compare the same recorded values, so they agree even if a clock was wrong.
  */
-function outranks(one: Timeline, other: Timeline, { ranksByRevision }: View): boolean {
-  const lead = ranksByRevision && one.split && other.split ? one.split.raisedTo - other.split.raisedTo : 0;
+function outranks(one: Timeline, other: Timeline): boolean {
+  const lead = one.split && other.split ? one.split.raisedTo - other.split.raisedTo : 0;
   return lead === 0 ? `${one.since} ${one.id}` > `${other.since} ${other.id}` : lead > 0;
 }
 

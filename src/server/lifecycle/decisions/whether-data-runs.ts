@@ -72,7 +72,7 @@ function refuseDataOfOtherCluster({ config, join }: Situation, data: Intact): Ac
     // The old site may still run after a failover. It stops when it meets this member.
     if (
       data.promotion !== undefined &&
-      isSupersededBy({ ...view, promotion: asTimeline(view.promotion) }, data.promotion, view)
+      isSupersededBy({ ...view, promotion: asTimeline(view.promotion) }, data.promotion)
     )
       return false;
     return view.records.some((record) => isAt(record, config.advertisePeerUrls));

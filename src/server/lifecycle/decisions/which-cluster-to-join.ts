@@ -1,15 +1,16 @@
 /** What a member with --join does without usable data. It gets a record in the running cluster and then its state, or it bootstraps the cluster. */
+
 import { hasRun } from "../../../../storage/stored-json.ts";
 import { hexId, memberIdOf } from "../../../api/ids.ts";
+import { TOO_OLD } from "../../../platform/version.ts";
 import { type Finding, objectionOfFormerData } from "../inspect.ts";
 import type { JoinSurvey, Presence } from "../joining/messages.ts";
 import {
   isAt,
   isIntended,
   isSameCluster,
+  isTooOld,
   isTwin,
-  KNOWS_NO_REPLICAS,
-  knowsReplicas,
   leaderlessText,
   objectionsToBootstrap,
   runningMembers,
@@ -46,7 +47,8 @@ function joinRunningCluster(situation: Situation, { own, answers }: JoinSurvey):
     ({ view }) => (historyId && view.historyId === historyId) || isIntended(own, view, running),
   );
   const led = intended.filter(({ view }) => view.leaderId !== undefined);
-  const { url, view } = led.find((each) => each.view.leaderId === each.view.memberId) ?? led[0] ?? intended[0] ?? first;
+  const chosen = led.find((each) => each.view.leaderId === each.view.memberId) ?? led[0] ?? intended[0] ?? first;
+  const { url, view } = chosen;
   if (intended.length === 0) {
     return wait(
       finding,
@@ -68,11 +70,11 @@ function joinRunningCluster(situation: Situation, { own, answers }: JoinSurvey):
   }
   const twin = intended.find((other) => isTwin(own, other, view));
   if (twin !== undefined) return refuse(twinRefusal(twin));
-  // Such a member would add an ordinary learner, which then becomes a voter.
-  const unaware = situation.config.join?.asReplica && led.find((each) => each.url === url && !knowsReplicas(each));
-  if (unaware) return wait(finding, `${unaware.name} ${KNOWS_NO_REPLICAS}`);
-  if (led.length > 0) return { kind: "apply", url };
-  return enterAsSecondVoter(situation, own, url) ?? wait(finding, leaderlessText(url, view, answers));
+  if (led.length === 0)
+    return enterAsSecondVoter(situation, own, url) ?? wait(finding, leaderlessText(url, view, answers));
+  // A member that is too old could add a replica as an ordinary learner, which then becomes a voter.
+  const asked = [chosen, ...led].find((each) => !isTooOld(each));
+  return asked ? { kind: "apply", url: asked.url } : wait(finding, `${chosen.name} ${TOO_OLD}`);
 }
 
 /** After `member add` has made this member the second voter, the cluster has no leader until it starts. So it cannot ask a leader. */

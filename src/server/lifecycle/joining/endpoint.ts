@@ -7,7 +7,6 @@ import type { JoinConfig } from "../../config/join.ts";
 import type { PeerHttpAnswer } from "../../peer/transport.ts";
 import type { LoopDeps } from "../host.ts";
 import { type Finding, needsData, objectionOfFormerData } from "../inspect.ts";
-import { answerToOlderRelease } from "../sites/older-release.ts";
 import { ASK_MS, MAX_URLS } from "../survey.ts";
 import type { Autopilot } from "./autopilot.ts";
 import { Channel, drawId, memberUrlsOf } from "./channel.ts";
@@ -120,8 +119,6 @@ export class JoinEndpoint {
     const { autopilot } = this.#progress();
     const { from, force, voters } = request;
     if (voters !== undefined) return { ...(await this.#takeOrder(voters)), from: this.#presence() };
-    const objection = from && answerToOlderRelease(this.#presence(), from);
-    if (objection !== undefined) return { from: objection };
     if (from !== undefined && autopilot === undefined) this.hear(from);
     const isForced = force?.processId === this.#processId && autopilot?.continueAlone(force);
     if (isForced) this.#forceRefusal = undefined;

@@ -1,6 +1,7 @@
 import { ApiError } from "../../../api/errors.ts";
 import { hexId } from "../../../api/ids.ts";
 import { memberUrls } from "../../../api/member-urls.ts";
+import { TOO_OLD } from "../../../platform/version.ts";
 import type { Membership } from "../../member/cluster/membership.ts";
 import { timely } from "../../member/cluster/repetition.ts";
 import type { Replicator } from "../../replication/replicator.ts";
@@ -9,7 +10,7 @@ import { returnsToStandby } from "../sites/returning-initial-member.ts";
 import type { Channel } from "./channel.ts";
 import { decideRecord } from "./member-records.ts";
 import { idOf, isPresence, type MemberRecord, NoReply, type Presence, type Verdict, type View } from "./messages.ts";
-import { hasUrls, isSameCluster, KNOWS_NO_REPLICAS, knowsReplicas, presencesIn } from "./presences.ts";
+import { hasUrls, isSameCluster, isTooOld, presencesIn } from "./presences.ts";
 
 const MAX_APPLICANTS = 16;
 
@@ -68,12 +69,7 @@ async function admit(context: JoinContext, applicant: Presence, reachedAt: strin
   const wanted = { ...application, asReplica: joinsAsReplica };
   const change = decideRecord(ownView().records, applicant, wanted, replicator.config.maxLearners);
   if (change.kind === "refuse") return { refusal: change.reason };
-  if (
-    !knowsReplicas(applicant) &&
-    ownView().records.some((record) => record.role === "replica" || record.roleChanges)
-  ) {
-    return { refusal: `the cluster uses replicas, and ${name} ${KNOWS_NO_REPLICAS}` };
-  }
+  if (isTooOld(applicant)) return { refusal: `${name} ${TOO_OLD}` };
   const asReplica = change.kind === "add" ? joinsAsReplica : change.record.role === "replica";
   const role = asReplica ? "replica" : "learner";
   const refusal = asReplica && change.kind === "add" ? await whoPreventsReplicas(context) : undefined;

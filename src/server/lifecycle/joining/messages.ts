@@ -29,14 +29,12 @@ export interface View {
   /** The end of the log. */
   readonly lastTerm: number;
   readonly lastIndex: number;
-  /** Missing in the releases that cannot complete their log from the archive. */
   readonly commitIndex?: number | undefined;
-  /** Missing before 0.7. */
+  /** Missing if the member is too old (`isTooOld`), and then `commitIndex` and `revision` may be missing too. */
   readonly appliedIndex?: number | undefined;
   readonly hasAuth?: boolean | undefined;
   /** An alarm names this member. */
   readonly hasAlarm?: boolean | undefined;
-  /** Missing in the releases that cannot raise the revision of a forced cluster. */
   readonly revision?: number | undefined;
   /** Of a replica: it has every write that was acknowledged this long ago. */
   readonly lagMs?: number | undefined;
@@ -44,7 +42,7 @@ export interface View {
   readonly isCorrupt?: boolean | undefined;
   /** The timeline, if it supersedes others. */
   readonly promotion?: Timeline | undefined;
-  /** Missing before 0.7. Those releases compare two failovers only by their times. */
+  /** Always true. Without it, a member of 0.7.0 would rank two failovers by their times, and disagree with this one. */
   readonly ranksByRevision?: boolean | undefined;
 }
 
@@ -74,9 +72,9 @@ export interface Presence {
   readonly archive?: ArchiveFinding | undefined;
   /** The id of the archive and its newest states. Initial members compare this text. */
   readonly archived?: string | undefined;
-  /** How many orders of `quorate set-voters` it has taken. Missing in the releases without replicas. */
+  /** How many orders of `quorate set-voters` it has taken. 0.7.0 ends the start of a member that does not send it. */
   readonly orders?: number | undefined;
-  /** --replica, whatever its role is. Missing before 0.6. */
+  /** --replica, whatever its role is. Missing if the process is too old (`isTooOld`). */
   readonly hasReplicaFlag?: boolean | undefined;
 }
 
@@ -114,8 +112,6 @@ export interface VotersOrder {
 export interface ForceRequest extends ForceOrder {
   readonly processId: string;
   readonly lastIndex: number;
-  /** Only 0.6.0 reads it. Without it, a member of that release gives up its promotion if the former cluster has run on. */
-  readonly overridesLife?: boolean | undefined;
 }
 
 export interface Verdict {
@@ -238,7 +234,6 @@ export const isJoinRequest = shape<JoinRequest>({
       lastIndex: count,
       keepsRevision: optional(flag),
       keepsRoles: optional(flag),
-      overridesLife: optional(flag),
       archived: optional(isTimelinePoint),
       knownRevision: optional(count),
     }),

@@ -29,9 +29,12 @@ export function hasUrls({ urls }: Pick<MemberRecord, "urls">, others: readonly s
 
 export const labelOf = ({ name, urls }: Pick<MemberRecord, "name" | "urls">): string => name || urls.join();
 
-export const knowsReplicas = ({ orders }: Presence): boolean => orders !== undefined;
-/** Continues a sentence that begins with a name. */
-export const KNOWS_NO_REPLICAS = "runs a release without replicas: upgrade all members to Quorate 0.5 or later first";
+/**
+ * Whether the process runs a release from which no rolling upgrade is supported. Its answers still count, because it may have
+ * data. But it gets no record and no order, and its cluster gets no replica.
+ */
+export const isTooOld = ({ hasReplicaFlag, view }: Presence): boolean =>
+  hasReplicaFlag === undefined || (view !== undefined && view.appliedIndex === undefined);
 
 export type Running = Presence & { readonly url: string; readonly view: View };
 

@@ -1,4 +1,4 @@
-/** Converts between the messages of --join and their JSON. As released versions expect, two fields have other names there, and a role is two flags. */
+/** Converts between the messages of --join and their JSON. As 0.7.0 expects, two fields have other names there, and a role is two flags. */
 import { type MemberRole, ROLE_FLAGS, roleOf } from "../../../../storage/member-role.ts";
 
 type Fields = Record<string, unknown>;
@@ -37,7 +37,6 @@ function recordFromWire({ isLearner, isReplica = false, ...rest }: Fields): Fiel
   return { ...rest, role: isValid ? roleOf({ isLearner, isReplica }) : undefined };
 }
 
-/** Keeps the order of the fields, because a released version does not recognize `seats` as the first field of a view. */
 function renamed(fields: Fields, from: string, to: string): Fields {
   return Object.fromEntries(Object.entries(fields).map(([name, value]) => [name === from ? to : name, value]));
 }

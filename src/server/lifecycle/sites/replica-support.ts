@@ -1,7 +1,8 @@
+import { TOO_OLD } from "../../../platform/version.ts";
 import type { Replicator } from "../../replication/replicator.ts";
 import type { Channel } from "../joining/channel.ts";
 import { idOf, isPresence, NoReply, type View } from "../joining/messages.ts";
-import { KNOWS_NO_REPLICAS, knowsReplicas, labelOf } from "../joining/presences.ts";
+import { isTooOld, labelOf } from "../joining/presences.ts";
 
 /**
  * Returns why no member may become a replica now. A member that does not know the role would stop at that entry, and one without
@@ -24,9 +25,9 @@ export async function whoPreventsReplicas(context: {
     const presence = replies.filter(isPresence).find(({ view }) => view?.memberId === record.id);
     if (presence === undefined) {
       const why = replies.find((reply) => reply instanceof NoReply)?.text ?? "does not take part in the cluster yet";
-      return `replicas need all members to run Quorate 0.5 or later with --join, but ${labelOf(record)} ${why}`;
+      return `replicas need all members to run Quorate with --join, but ${labelOf(record)} ${why}`;
     }
-    if (!knowsReplicas(presence)) return `${labelOf(record)} ${KNOWS_NO_REPLICAS}`;
+    if (isTooOld(presence)) return `${labelOf(record)} ${TOO_OLD}`;
   }
   return undefined;
 }

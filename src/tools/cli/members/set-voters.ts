@@ -1,13 +1,14 @@
 /** `quorate set-voters`: makes the named members the voters, and all other voters replicas. It asks the leader for one step at a time. */
 
 import type { Env } from "../../../platform/env.ts";
+import { TOO_OLD } from "../../../platform/version.ts";
 import { ConfigError } from "../../../server/config/flag-values.ts";
 import { type Channel, memberUrlsOf } from "../../../server/lifecycle/joining/channel.ts";
 import { NoReply, type Verdict, type View } from "../../../server/lifecycle/joining/messages.ts";
 import {
   answersText,
   isSameCluster,
-  KNOWS_NO_REPLICAS,
+  isTooOld,
   presencesIn,
   type Running,
   runningMembers,
@@ -97,8 +98,9 @@ async function isAnyLoading({ channel, names }: VoterMove, { view }: Running): P
   return haveAllAnswered && presences.some(({ phase }) => phase === "starting");
 }
 
-async function askForStep({ channel, names }: VoterMove, { url, name, processId, orders }: Running): Promise<Verdict> {
-  if (orders === undefined) return { refusal: `${name} ${KNOWS_NO_REPLICAS}`, isFinal: true };
+async function askForStep({ channel, names }: VoterMove, leader: Running): Promise<Verdict> {
+  const { url, name, processId, orders = 0 } = leader;
+  if (isTooOld(leader)) return { refusal: `${name} ${TOO_OLD}`, isFinal: true };
   const reply = await channel.ask(url, { voters: { processId, orders, names } }, STEP_MS);
   return reply instanceof NoReply ? { refusal: `${url} ${reply.text}` } : reply;
 }

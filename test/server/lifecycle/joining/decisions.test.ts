@@ -36,6 +36,7 @@ const empty = (n: number, more: Partial<Presence> = {}): Presence => ({
   urls: [url(n)],
   founders: [1, 2, 3].map(url),
   phase: "empty",
+  hasReplicaFlag: false,
   ...more,
 });
 const member = (n: number, more: Partial<View> = {}): Presence =>
@@ -49,6 +50,7 @@ const member = (n: number, more: Partial<View> = {}): Presence =>
       surplus: [],
       lastTerm: 2,
       lastIndex: 9,
+      appliedIndex: 0,
       ...more,
     },
   });

@@ -3,7 +3,6 @@ import type { Timeline } from "../../../../src/server/datadir/timeline/timeline-
 import { isSupersededBy } from "../../../../src/server/lifecycle/decisions/follow-or-retire.ts";
 
 const STATE = { index: 9, term: 2, revision: 5, authRevision: 1, isAuthEnabled: false };
-const VIEW = { clusterId: "1", memberId: "1", records: [], surplus: [], lastTerm: 2, lastIndex: 9 };
 
 function failover(id: string, second: number, raisedTo: number | undefined): Timeline {
   const split = raisedTo === undefined ? undefined : { ...STATE, raisedTo };
@@ -11,20 +10,15 @@ function failover(id: string, second: number, raisedTo: number | undefined): Tim
 }
 
 test.for([
-  ["the later one has the higher revision", 2e9, 1, 3e9, true, "b"],
-  ["the earlier one has the higher revision", 3e9, 1, 2e9, true, "a"],
-  ["both began in the same second", 3e9, 0, 2e9, true, "a"],
-  ["both began with the same revision", 2e9, 1, 2e9, true, "b"],
-  ["one has kept its revision", 3e9, 1, undefined, true, "b"],
-  ["the peer runs a release that compares only times", 3e9, 1, 2e9, undefined, "b"],
-] as const)(
-  "exactly one of two failovers stays if %s",
-  ([, revisionOfA, secondOfB, revisionOfB, ranksByRevision, stays]) => {
-    const rivals = [failover("a", 0, revisionOfA), failover("b", secondOfB, revisionOfB)];
-    const peer = { ...VIEW, ranksByRevision };
-    const staying = rivals.filter(
-      (own) => !rivals.some((other) => isSupersededBy({ historyId: own.id, promotion: own }, other, peer)),
-    );
-    expect(staying.map(({ id }) => id)).toEqual([stays]);
-  },
-);
+  ["the later one has the higher revision", 2e9, 1, 3e9, "b"],
+  ["the earlier one has the higher revision", 3e9, 1, 2e9, "a"],
+  ["both began in the same second", 3e9, 0, 2e9, "a"],
+  ["both began with the same revision", 2e9, 1, 2e9, "b"],
+  ["one has kept its revision", 3e9, 1, undefined, "b"],
+] as const)("exactly one of two failovers stays if %s", ([, revisionOfA, secondOfB, revisionOfB, stays]) => {
+  const rivals = [failover("a", 0, revisionOfA), failover("b", secondOfB, revisionOfB)];
+  const staying = rivals.filter(
+    (own) => !rivals.some((other) => isSupersededBy({ historyId: own.id, promotion: own }, other)),
+  );
+  expect(staying.map(({ id }) => id)).toEqual([stays]);
+});

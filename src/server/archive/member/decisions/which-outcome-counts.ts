@@ -19,10 +19,8 @@ export function failedReplayAfter(
     const isReplaced = newestBase.atStart !== earlier.newestBase;
     return outcome.isReplayed && !isReplaced ? undefined : { ...earlier, isReplaced };
   }
-  const { neededBase } = outcome;
+  const { neededBase, hasReplayFailed } = outcome;
   const failure = outcome.failure ?? outcome.keptFailure;
-  // Any damage that 0.4.0 reports may come from a replay.
-  const hasReplayFailed = outcome.hasReplayFailed ?? neededBase === "after damage";
   if (!hasReplayFailed || neededBase === undefined || failure === undefined) return earlier;
   return { newestBase: newestBase.atEnd, failure, neededBase, isReplaced: false };
 }

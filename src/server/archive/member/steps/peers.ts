@@ -2,7 +2,7 @@
 
 import { answerIn } from "../../../peer/question.ts";
 import { NO_RECIPIENT } from "../problems.ts";
-import { ARCHIVE_REPORT, ARCHIVED_INDEX, askPeer, type Report, reportsOfPeers } from "../report.ts";
+import { askForReport, type Report, reportsOfPeers } from "../report.ts";
 import { acceptShipped, type Tools } from "./tools.ts";
 
 /** A new leader compares the clocks at once, because its times are about to enter the archive. */
@@ -19,10 +19,11 @@ export async function askPeers(tools: Tools): Promise<void> {
 export async function askLeader(tools: Tools): Promise<void> {
   const { replicator, state } = tools;
   const { leader } = replicator.role;
-  const outcome = leader === 0n ? undefined : await askPeer(tools, leader, ARCHIVE_REPORT);
+  const outcome = leader === 0n ? undefined : await askForReport(tools, leader);
   state.leaderReport = outcome && answerIn(outcome);
   if (state.leaderReport !== undefined) await follow(tools, state.leaderReport);
-  else if (outcome?.kind === "unsupported") await followEarlierRelease(tools, leader);
+  else if (outcome?.kind === "unsupported")
+    throw new Error("the leader does not archive: give --archive to all members");
 }
 
 /** A follower shows operators the same state of the archive as the leader, and can continue from there. */
@@ -45,15 +46,6 @@ async function follow(tools: Tools, report: Report): Promise<void> {
   if (content) problems.set("recipient", content.isEncrypted && !archive.encrypts ? NO_RECIPIENT : undefined);
   verifier.workOn(report.task);
   if (shipped !== undefined) await acceptShipped(tools, shipped, report.ageMs);
-}
-
-/** A leader of 0.3.0 tells only the index up to which it has shipped. */
-async function followEarlierRelease(tools: Tools, leader: bigint): Promise<void> {
-  const outcome = await askPeer(tools, leader, ARCHIVED_INDEX);
-  if (outcome.kind === "unsupported") throw new Error("the leader does not archive: give --archive to all members");
-  const index = answerIn(outcome) ?? 0;
-  const timeline = tools.timeline()?.id;
-  if (timeline !== undefined && index > 0) await acceptShipped(tools, { history: timeline, index });
 }
 
 /** Before the probe has passed, an empty list would not show that the leader uses another archive. */

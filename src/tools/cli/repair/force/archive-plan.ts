@@ -126,7 +126,6 @@ async function laterWrites(
 
   const found = `the archive has ${tip.last.index - index} later entries than any remaining member, up to ${pointText(tip.last)}`;
   if (access.skipsArchived) return loss(found);
-  if (view.commitIndex === undefined) return loss(`${found}, but ${name} can apply them only after an upgrade`);
   const end = endOfTimeline(tip);
   try {
     await readThrough(access, archive, index, end);

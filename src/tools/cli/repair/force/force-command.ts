@@ -1,5 +1,7 @@
 /** `quorate force-new-cluster`: after the loss of quorum, makes the running member with the latest log continue alone. */
+
 import type { AskOnce, Loss } from "../../../../platform/loss.ts";
+import { TOO_OLD } from "../../../../platform/version.ts";
 import { ConfigError } from "../../../../server/config/flag-values.ts";
 import { LEAST_RAISE } from "../../../../server/datadir/timeline/raised-revision.ts";
 import type { Channel } from "../../../../server/lifecycle/joining/channel.ts";
@@ -17,6 +19,7 @@ import {
   isAt,
   isReplica,
   isSameCluster,
+  isTooOld,
   presencesIn,
   type Running,
   runningMembers,
@@ -79,17 +82,13 @@ export async function recover(recovery: Recovery): Promise<void> {
   const { answers } = survey;
   // Each outcome below may lead the operator to stop such a member.
   for (const advice of withdrawnAdvice(answers)) say(`Warning: ${advice}`);
+  const tooOld = presencesIn(answers).find(isTooOld);
+  if (tooOld !== undefined) throw refusal(`${tooOld.name} ${TOO_OLD}`);
   const { chosen, others, continuation } = chooseSurvivor(answers, recovery.voters, survey.idle);
   const { name, view } = chosen;
   const plan = await showPlan(recovery, survey, chosen, continuation);
   const newer = newerInArchive(continuation.source, plan.sources ?? []);
   if (newer !== undefined && !recovery.skipsArchived) throw new ConfigError(newerAdvice(newer));
-  if (view.revision === undefined && !keepsRevision) {
-    throw refusal(
-      `${name} has the latest log, but runs a release that cannot raise the revision. Upgrade that member first. To continue ` +
-        "with revisions and fencing tokens that clients may have seen before, add --keep-revision",
-    );
-  }
   const voters = newVoters(chosen, answers, recovery.voters);
   if (typeof voters === "string") throw refusal(voters);
   if (voters !== undefined) say(`New voters: ${voters.join(", ")}.`);
@@ -195,7 +194,7 @@ async function promoteReplicas(
 }
 
 function reportRaise({ say }: Recovery, name: string, { revision = 0 }: View, knownRevision: number): void {
-  // Another command may have been first, or the member may have restarted with an earlier release.
+  // Another command may have been first.
   if (revision < knownRevision + LEAST_RAISE) {
     throw new ConfigError(
       `${name} has not raised the revision, so fencing tokens may repeat: take a snapshot, and restore it with --bump-revision=auto`,
@@ -263,7 +262,7 @@ async function restartAlone(
   order: ForceOrder,
 ): Promise<View> {
   const { url, name, processId, view } = survivor;
-  const force = { ...order, processId, lastIndex: view.lastIndex, overridesLife: true };
+  const force = { ...order, processId, lastIndex: view.lastIndex };
   const reply = await channel.ask(url, { force }, ANSWER_MS);
   let saidAt = env.now();
   for (let end = env.now() + RESTART_MS; env.now() < end; await sleep(env, POLL_MS)) {
@@ -305,7 +304,7 @@ const refusal = (why: string): ConfigError => new ConfigError(`${why}; nothing w
 export function chooseSurvivor(answers: Answers, voters: readonly string[] = [], idle: readonly Source[] = []) {
   const survivors = new Map(runningMembers(answers).map((member) => [sourceOf(member), member]));
   const told = idle.filter(({ kind }) => kind !== "busy" && kind !== "unknown");
-  // A release before 0.7 tells only whether it has the data of a member.
+  // If a process has not told its source, its presence still shows whether it has the data of a member.
   const isEmpty = (presence: Presence): boolean =>
     presence.phase === "empty" ||
     (presence.phase === "waiting" && !hasMemberData(presence) && !idle.some(({ name }) => name === presence.name));
@@ -349,7 +348,7 @@ function refuseLed(members: readonly Running[]): void {
   throw refusal(`the majority is not lost: ${led.name} has a leader${advice}${doubt}`);
 }
 
-/** All releases answer with a view, and it is signed with the token. */
+/** Uses the view, because it is signed with the token. */
 function sourceOf({ name, view }: Running): Source {
   const { revision = 0, lastTerm: term, lastIndex: index, clusterId, memberId, historyId, hasAlarm } = view;
   const unapplied = Math.max(0, index - (view.appliedIndex ?? 0));
