@@ -18,7 +18,7 @@ export const isLagging = ({ lagMs, intervalMs }: ToldArchive): boolean => lagMs 
 /** Returns the member that knows the content. Followers only repeat the leader, so a follower without content proves nothing. */
 export function witnessOf({ leader, answering }: Evidence): Answering | undefined {
   if (leader?.vitals.measured === undefined) return answering.find((member) => archiveOf(member)?.content);
-  return archiveOf(leader)?.isDetailed ? leader : undefined;
+  return archiveOf(leader) && leader;
 }
 
 export function archiveHealth(evidence: Evidence): ArchiveHealth {
@@ -37,10 +37,8 @@ export function archiveHealth(evidence: Evidence): ArchiveHealth {
     summary: [...(isFailing ? ["HAS PROBLEMS"] : []), ...parts].join(", "),
     lagMs,
   });
-  if (known === undefined) {
-    const why = archiveOf(leader) ? "the leader runs an earlier release" : "no leader reports them";
-    return { state: "unknown", ...sum(behind, `content and verification unknown, because ${why}`) };
-  }
+  if (known === undefined)
+    return { state: "unknown", ...sum(behind, "content and verification unknown, because no leader reports them") };
   const { content, verified } = known;
   if (content === undefined) return { state: "no-base", ...sum("no base is known, so nothing can be restored yet") };
   const time = (at: number): string => dayAndTimeText(at, survey.at);

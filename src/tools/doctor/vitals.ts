@@ -49,8 +49,6 @@ export interface Peer {
 }
 
 export interface ToldArchive extends Omit<ArchiveStatus, "problems"> {
-  /** False for releases up to 0.3.0, which tell only the lag and the interval. */
-  readonly isDetailed: boolean;
   /** A later release may have more kinds. */
   readonly problems: ReadonlyMap<string, string>;
 }
@@ -136,7 +134,6 @@ function archiveIn(metrics: Metrics, condition: Condition | undefined): ToldArch
   return {
     lagMs,
     intervalMs,
-    isDetailed: kinds.length > 0,
     content: restoresFrom === undefined ? undefined : { isEncrypted, restoresFrom },
     verified: agoMs === undefined ? undefined : { agoMs, isReplayed },
     problems: new Map(active.map((kind) => [kind, textOf(kind)])),

@@ -14,7 +14,6 @@ import { kindsOf } from "./visit.ts";
 const content = { isEncrypted: true, restoresFrom: NOW - 16 * HOUR_MS };
 const verified = { agoMs: 2 * HOUR_MS, isReplayed: true };
 const NOTHING = { content: undefined, verified: undefined };
-const RELEASED = "quorate_archive_lag_seconds 3\nquorate_archive_interval_seconds 5";
 
 const STATUS: ArchiveStatus = { lagMs: 3_000, intervalMs: 5_000, content, verified, problems: new Map() };
 
@@ -86,13 +85,11 @@ test("an unknown kind of problem without a text is still a warning", async () =>
   expect(kindsOf(examine([`${await pageOf()}quorate_archive_problem{kind="new"} 1`]))).toEqual(["archive-new"]);
 });
 
-test("the state is unknown under a leader of an earlier release, and without metrics", async () => {
-  expect(examine([RELEASED, await pageOf(NOTHING)])).toMatchObject({
-    archive: { state: "unknown", summary: expect.stringMatching(/^3 s behind, .* earlier release$/) },
-    problems: [],
-    unchecked: [expect.stringContaining("Backups")],
+test("the state is unknown under a leader that does not archive, and without metrics", async () => {
+  expect(examine(["", await pageOf(NOTHING)]).archive).toMatchObject({
+    state: "unknown",
+    summary: expect.stringMatching(/^3 s behind, .* no leader reports them$/),
   });
-  expect(kindsOf(examine([RELEASED.replace("3", "360000")]))).toEqual(["archive-lag", "no-backup"]);
   expect(diagnose({ all: { measured: undefined } }).archive.state).toBe("unknown");
 });
 

@@ -47,7 +47,7 @@ export const lifecycleStates: Rule = (evidence) =>
     )
       return [];
     const delay = delayOf(evidence, member);
-    // A voter in such a state costs the cluster a vote. Earlier releases call a joining learner starting.
+    // A voter in such a state costs the cluster a vote.
     const isNew =
       state.name === "joining" ? role !== "voter" || isAlive : state.name === "starting" && role !== "voter";
     const meaning =

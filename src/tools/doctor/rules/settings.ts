@@ -12,7 +12,7 @@ const EFFECTS = new Map([
   ["archive", "Only the leader archives. After the loss of all disks, the writes under another leader may be gone."],
   ["archive-recipient", "Each leader encrypts for its own recipients, so your key may not open the whole archive."],
   ["archive-read-only", "The cluster writes to the archive under some leaders, and has no backup under the others."],
-  ["archive-retention", "The longest retention counts, but a leader of 0.4.0 or earlier prunes by its own."],
+  ["archive-retention", "The longest retention counts, so the archive may be larger than you expect."],
   ["quota-backend-bytes", FULL],
   ["memory-limit", FULL],
   [
