@@ -1,7 +1,7 @@
 import { entriesFrom } from "../../../raft/entry-list.ts";
-import { ENTRY_NORMAL, type Entry } from "../../../raft/types.ts";
+import type { Entry } from "../../../raft/types.ts";
 import type { MemberData } from "../datadir/start/member-data.ts";
-import { decodeCommand } from "../state/entry.ts";
+import { requestOf } from "../state/entry.ts";
 
 /**
  * Returns a function that says whether the state is as recent as before the start, so that it may decide who gets the status.
@@ -17,9 +17,7 @@ export function replayCheck({ restored, machine, memberId }: MemberData): () => 
   return () => machine.appliedIndex >= needed && machine.cluster.member(memberId) !== undefined;
 }
 
-function isRestriction({ type, data }: Entry): boolean {
-  const command = type === ENTRY_NORMAL ? decodeCommand(data) : undefined;
-  if (command?.kind !== "command") return false;
-  const { authEnable, authUserDelete, authUserChangePassword, authUserRevokeRole, authRoleDelete } = command.request;
+function isRestriction(entry: Entry): boolean {
+  const { authEnable, authUserDelete, authUserChangePassword, authUserRevokeRole, authRoleDelete } = requestOf(entry);
   return (authEnable ?? authUserDelete ?? authUserChangePassword ?? authUserRevokeRole ?? authRoleDelete) !== undefined;
 }

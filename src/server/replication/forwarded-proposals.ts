@@ -1,7 +1,7 @@
-import { ENTRY_NORMAL, type Message } from "../../../raft/types.ts";
+import type { Message } from "../../../raft/types.ts";
 import { hexId } from "../../api/ids.ts";
 import type { QuietLog } from "../../platform/logging/quiet-log.ts";
-import { decodeCommand, isKnownCommand } from "../state/entry.ts";
+import { isKnownCommand, requestOf } from "../state/entry.ts";
 import { hasOnlyNestedPuts } from "../state/nested-puts.ts";
 
 /**
@@ -25,9 +25,8 @@ export function withoutUnknownCommands(message: Message, log: QuietLog): Message
  */
 export function withoutNestedPuts(message: Message, isNospace: () => boolean, log: QuietLog): Message | undefined {
   if (message.type !== "MsgProp" || !isNospace()) return message;
-  const entries = message.entries.filter(({ type, data }) => {
-    const decoded = type === ENTRY_NORMAL ? decodeCommand(data) : undefined;
-    const txn = decoded?.kind === "command" ? decoded.request.txn : undefined;
+  const entries = message.entries.filter((entry) => {
+    const { txn } = requestOf(entry);
     return txn === undefined || !hasOnlyNestedPuts(txn);
   });
   if (entries.length === message.entries.length) return message;

@@ -1,4 +1,4 @@
-import { ENTRY_NORMAL, type Entry, type NodeId } from "../../../raft/types.ts";
+import type { Entry, NodeId } from "../../../raft/types.ts";
 import { hasRun, type MemberRecord } from "../../../storage/stored-json.ts";
 import { hexId } from "../../api/ids.ts";
 import type { Logger } from "../../platform/logging/log.ts";
@@ -6,7 +6,7 @@ import { forDistance } from "../../platform/network/distance.ts";
 import { parseMembersResponse } from "../datadir/start/join.ts";
 import { ask, type Question, whyUnanswered } from "../peer/question.ts";
 import type { PeerTransport } from "../peer/transport.ts";
-import { decodeCommand, isKeyValueEntry } from "../state/entry.ts";
+import { isKeyValueEntry, requestOf } from "../state/entry.ts";
 import type { Scope } from "./scope.ts";
 
 export interface LostDiskCheckDeps {
@@ -52,9 +52,7 @@ export function isAnnouncement(entry: Entry): boolean {
 }
 
 function announcementIn(entry: Entry) {
-  if (entry.type !== ENTRY_NORMAL || isKeyValueEntry(entry)) return undefined;
-  const command = decodeCommand(entry.data);
-  return command.kind === "command" ? command.request.clusterMemberAttrSet : undefined;
+  return isKeyValueEntry(entry) ? undefined : requestOf(entry).clusterMemberAttrSet;
 }
 
 export const MEMBERS: Question<readonly MemberRecord[]> = {

@@ -68,6 +68,12 @@ export function isKnownCommand({ type, data }: Pick<Entry, "type" | "data">): bo
   return command.kind === "v2" ? !command.isWrite : command.kind !== "unknown";
 }
 
+/** Returns the command in an entry. It has no fields if the entry has none that this version knows. */
+export function requestOf({ type, data }: Pick<Entry, "type" | "data">): Partial<InternalRaftRequest> {
+  const decoded = type === ENTRY_NORMAL ? decodeCommand(data) : undefined;
+  return decoded?.kind === "command" ? decoded.request : {};
+}
+
 /** Whether the entry changes only keys and leases. Decodes nothing. */
 export function isKeyValueEntry({ type, data }: Pick<Entry, "data"> & { readonly type: number }): boolean {
   return type === ENTRY_NORMAL && startsWithKeyValue(data);

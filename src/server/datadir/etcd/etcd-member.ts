@@ -30,7 +30,7 @@ import { lookAtWal, mismatchOf } from "../../../../storage/wal/wal-look.ts";
 import { hexId } from "../../../api/ids.ts";
 import { compareVersions, NEWEST_ETCD_VERSION } from "../../../api/versions.ts";
 import { isUnhashed } from "../../state/auth/password-hash.ts";
-import { decodeCommand, isKeyValueEntry } from "../../state/entry.ts";
+import { decodeCommand, isKeyValueEntry, requestOf } from "../../state/entry.ts";
 import type { Cluster, ClusterMember } from "../../state/machine.ts";
 import { UnknownCommandError } from "../../state/unknown-command.ts";
 import { type DataDirs, logFilesIn } from "../files/state-files.ts";
@@ -163,9 +163,8 @@ export async function readEtcdMember(place: DataDirs, deps: EtcdReaderDeps): Pro
   };
 }
 
-function enablesAuth({ type, data }: Entry): boolean {
-  const command = type === ENTRY_NORMAL ? decodeCommand(data) : undefined;
-  return command?.kind === "command" && command.request.authEnable !== undefined;
+function enablesAuth(entry: Entry): boolean {
+  return requestOf(entry).authEnable !== undefined;
 }
 
 function stopsMember({ type, data }: Entry): boolean {

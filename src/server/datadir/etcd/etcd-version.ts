@@ -1,8 +1,8 @@
-import { ENTRY_NORMAL, type Entry } from "../../../../raft/types.ts";
+import type { Entry } from "../../../../raft/types.ts";
 import { compareVersions, NEWEST_ETCD_VERSION } from "../../../api/versions.ts";
 import type { Config } from "../../config/config.ts";
 import { ConfigError } from "../../config/flag-values.ts";
-import { decodeCommand } from "../../state/entry.ts";
+import { requestOf } from "../../state/entry.ts";
 import type { Cluster } from "../../state/machine.ts";
 
 type ClusterVersion = Pick<Cluster, "version" | "downgrade">;
@@ -32,10 +32,8 @@ export function lowerVersionRefusal(
 ): string | undefined {
   if (etcdVersion === undefined) return undefined;
   let { version, downgrade } = cluster;
-  for (const { type, data } of entries) {
-    const command = type === ENTRY_NORMAL ? decodeCommand(data) : undefined;
-    if (command?.kind !== "command") continue;
-    const { clusterVersionSet, downgradeInfoSet } = command.request;
+  for (const entry of entries) {
+    const { clusterVersionSet, downgradeInfoSet } = requestOf(entry);
     if (clusterVersionSet !== undefined) version = clusterVersionSet.ver;
     if (downgradeInfoSet !== undefined) {
       downgrade = { enabled: downgradeInfoSet.enabled, targetVersion: downgradeInfoSet.ver };

@@ -1,9 +1,9 @@
 import { isMajority } from "../../../../raft/quorum.ts";
-import { ENTRY_NORMAL, type Entry } from "../../../../raft/types.ts";
+import type { Entry } from "../../../../raft/types.ts";
 import { rollBackAdvice } from "../../archive/archived-end.ts";
 import type { MemberData } from "../../datadir/start/member-data.ts";
 import type { Replicator } from "../../replication/replicator.ts";
-import { decodeCommand } from "../../state/entry.ts";
+import { requestOf } from "../../state/entry.ts";
 import { askWhetherServes } from "./readiness-questions.ts";
 
 const AUTH_CHANGE = /^auth(?!enticate$|Status$|(User|Role)(Get|List)$)/;
@@ -80,8 +80,6 @@ function hasUncommittedAuthChange({ entries, hardState }: MemberData["restored"]
   return false;
 }
 
-function changesAuth({ type, data }: Entry): boolean {
-  const decoded = type === ENTRY_NORMAL ? decodeCommand(data) : undefined;
-  if (decoded?.kind !== "command") return false;
-  return Object.entries(decoded.request).some(([name, value]) => value !== undefined && AUTH_CHANGE.test(name));
+function changesAuth(entry: Entry): boolean {
+  return Object.entries(requestOf(entry)).some(([name, value]) => value !== undefined && AUTH_CHANGE.test(name));
 }

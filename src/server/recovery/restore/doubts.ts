@@ -1,4 +1,5 @@
 /** Finds out what the holes in a copied store mean for its current keys, and for the entries that follow it. */
+
 import {
   CompareCompareTarget,
   type DeleteRangeRequest,
@@ -13,7 +14,7 @@ import { decodeRow } from "../../../../storage/mvcc/stored-pair.ts";
 import { slices } from "../../../../storage/row-slices.ts";
 import { isTombstoneKey, mainOf, revisionKey } from "../../../../storage/schema.ts";
 import type { Holes } from "../../../../storage/store/remains/holes.ts";
-import { decodeCommand } from "../../state/entry.ts";
+import { decodeCommand, requestOf } from "../../state/entry.ts";
 
 const SLICE_ROWS = 1_000;
 
@@ -72,10 +73,8 @@ export function doubtfulBelow(
 export const isEmptied = ({ mod }: KeyVersion, { emptied }: Holes): boolean =>
   emptied.has(revisionKey(mod.main, mod.sub));
 
-export function showsAuth({ type, data }: Entry): boolean {
-  const decoded = type === ENTRY_NORMAL ? decodeCommand(data) : undefined;
-  if (decoded?.kind !== "command") return false;
-  const { authEnable, authenticate, header } = decoded.request;
+export function showsAuth(entry: Entry): boolean {
+  const { authEnable, authenticate, header } = requestOf(entry);
   return authEnable !== undefined || authenticate !== undefined || (header?.username ?? "") !== "";
 }
 

@@ -4,14 +4,15 @@
  * That entry is recognized by its content. The table also had the leases, users and alarms, which decide whether a request succeeds.
  * So the replay ends before the first entry that may depend on them.
  */
+
 import type { DeleteRangeRequest, PutRequest, RequestOp } from "../../../../proto/generated/etcdserverpb.ts";
-import { ENTRY_NORMAL, type Entry } from "../../../../raft/types.ts";
+import type { Entry } from "../../../../raft/types.ts";
 import { decodeRow } from "../../../../storage/mvcc/stored-pair.ts";
 import { isTombstoneKey, mainOf } from "../../../../storage/schema.ts";
 import { Holes } from "../../../../storage/store/remains/holes.ts";
 import type { StoreRemains } from "../../../../storage/store/remains/store-remains.ts";
 import type { Command } from "../../state/command.ts";
-import { decodeCommand } from "../../state/entry.ts";
+import { requestOf } from "../../state/entry.ts";
 import { pointOf } from "./base.ts";
 import { showsAuth } from "./doubts.ts";
 import type { Remains } from "./remains.ts";
@@ -49,7 +50,7 @@ export async function findLogTail(remains: Remains, onEntry: () => void): Promis
   for await (const entry of log.entriesAfter(pointOf(store).index)) {
     onEntry();
     const { index } = entry;
-    const command = commandOf(entry);
+    const command = requestOf(entry);
     if (tail === undefined && dependsOnAccess(entry, command)) return undefined;
     if (previousIndex !== undefined && mayMake(command, last)) {
       const lastIndex = log.unmixedReachFrom(previousIndex);
@@ -68,7 +69,7 @@ export class TailGuard {
   readonly #granted = new Set([0n]);
 
   admits(entry: Entry): boolean {
-    const command = commandOf(entry);
+    const command = requestOf(entry);
     if (dependsOnAccess(entry, command)) return false;
     const { leaseGrant, leaseRevoke } = command;
     if (leaseGrant !== undefined) this.#granted.add(leaseGrant.ID);
@@ -81,7 +82,7 @@ export class TailGuard {
 
 /** The other commands that the guard admits change no key. */
 export function isAboutKeys(entry: Entry): boolean {
-  const { put, deleteRange, txn, leaseGrant } = commandOf(entry);
+  const { put, deleteRange, txn, leaseGrant } = requestOf(entry);
   return (put ?? deleteRange ?? txn ?? leaseGrant) !== undefined;
 }
 
@@ -96,11 +97,6 @@ async function lastChanges(store: StoreRemains, revision: number): Promise<(Chan
     }
   }
   return [changes.get(revision - 1), changes.get(revision)];
-}
-
-function commandOf({ type, data }: Entry): Command {
-  const decoded = type === ENTRY_NORMAL ? decodeCommand(data) : undefined;
-  return decoded?.kind === "command" ? decoded.request : {};
 }
 
 const dependsOnAccess = (entry: Entry, { alarm }: Command): boolean => alarm !== undefined || showsAuth(entry);
