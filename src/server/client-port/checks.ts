@@ -1,4 +1,5 @@
 import { AlarmType } from "../../../proto/generated/etcdserverpb.ts";
+import { messageOf } from "../../../storage/is-error.ts";
 import type { CallLimits } from "../../api/call-limits.ts";
 import type { CheckCounts, Observer } from "../../platform/metrics/observer.ts";
 import type { Server } from "../member/server.ts";
@@ -59,7 +60,7 @@ export function createHealthChecks(server: Server, observer: Observer) {
     try {
       await (serializable ? serializableRead(limits) : linearizableRead(limits));
     } catch (error) {
-      return `RANGE ERROR:${textOf(error)}`;
+      return `RANGE ERROR:${messageOf(error)}`;
     }
     return "";
   }
@@ -77,10 +78,6 @@ function countedCheck(check: Check, counts: CheckCounts): Check {
       throw error;
     }
   };
-}
-
-export function textOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }
 
 function alarmName(alarm: number): string {

@@ -1,5 +1,6 @@
 import { promisify } from "node:util";
 import { gzip } from "node:zlib";
+import { messageOf } from "../../../storage/is-error.ts";
 import { type CallLimits, limitsOf } from "../../api/call-limits.ts";
 import { CONDITION_PATH } from "../../api/condition.ts";
 import type { Env } from "../../platform/env.ts";
@@ -11,7 +12,7 @@ import { QUORATE_BUILD } from "../../platform/version.ts";
 import { versionsJson } from "../member/cluster/versions.ts";
 import type { Server } from "../member/server.ts";
 import { SOURCE_PAGE, type Source, withoutUrls } from "../recovery/source.ts";
-import { type Check, createHealthChecks, textOf } from "./checks.ts";
+import { type Check, createHealthChecks } from "./checks.ts";
 import { conditionOf } from "./condition.ts";
 import { debugRoutes } from "./debug/debug-routes.ts";
 import { corsHeaders } from "./http-access.ts";
@@ -171,7 +172,7 @@ async function runChecks(
         return `[+]${name} ok\n`;
       } catch (error) {
         failed = true;
-        return `[-]${name} failed: ${textOf(error)}\n`;
+        return `[-]${name} failed: ${messageOf(error)}\n`;
       }
     }),
   );

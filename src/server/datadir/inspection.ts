@@ -3,6 +3,7 @@
 import { ENTRY_CONF_CHANGE, type HardState } from "../../../raft/types.ts";
 import type { Backend } from "../../../storage/backend.ts";
 import type { Disk } from "../../../storage/disk/disk.ts";
+import { messageOf } from "../../../storage/is-error.ts";
 import { restoreMvcc } from "../../../storage/mvcc-walk.ts";
 import { isCopyFailure } from "../../../storage/store/errors.ts";
 import type { LogPoint } from "../../../storage/wal/wal.ts";
@@ -163,7 +164,7 @@ async function readStore(path: string, openStore: InspectionDeps["openStore"]): 
   } catch (error) {
     if (isCopyFailure(error)) throw error;
     // Any other cause is reported to the user.
-    return { damage: error instanceof Error ? error.message : String(error) };
+    return { damage: messageOf(error) };
   } finally {
     await backend?.close();
   }

@@ -57,8 +57,7 @@ export class RoleListeners implements Part {
   }
 }
 
-/** Connects the interface of the services with the parts of the member. */
-/** `onHeader` is called for each response that has no entry in the log. */
+/** Connects the interface of the services with the parts of the member. `onHeader` is called for each response that has no entry in the log. */
 export function createServer(parts: MemberParts, onHeader?: () => void): Server {
   const { replicator, access, watches, leases, upkeep, cluster, roles } = parts;
   const { config, env, log, machine, backend, reads } = replicator;

@@ -1,4 +1,4 @@
-import { isError } from "../../../storage/is-error.ts";
+import { messageOf } from "../../../storage/is-error.ts";
 import type { Obstacle, Place } from "../datadir/start/next-start.ts";
 import { PeerCallError } from "../peer/transport.ts";
 import type { Replicator } from "../replication/replicator.ts";
@@ -81,10 +81,7 @@ export class RestartCheck {
         const isConnected = this.#replicator.transport.activeSince(peer) !== undefined;
         if (!isConnected && !(error instanceof PeerCallError && error.isTlsFailure)) continue;
         // OpenSSL adds its thread and its source file.
-        const text = (isError(error) ? error.message : String(error)).replace(
-          /\w+:error:.*:SSL routines:[^:]*:([^:]+):.*/s,
-          "$1",
-        );
+        const text = messageOf(error).replace(/\w+:error:.*:SSL routines:[^:]*:([^:]+):.*/s, "$1");
         failures.push(text.includes(url) ? text : `${url}: ${text}`);
       }
     }

@@ -1,4 +1,5 @@
 import * as http from "node:http";
+import { messageOf } from "../../../storage/is-error.ts";
 import type { Env } from "../../platform/env.ts";
 import { CallConnection } from "./call-connection.ts";
 import { DialerAgent, type PeerDialer, requestPlace } from "./dialer.ts";
@@ -221,5 +222,5 @@ export function collect(
 /** An AggregateError has no message of its own. It is thrown when all addresses of a name have failed. */
 export function describe(error: unknown): string {
   if (error instanceof AggregateError) return error.errors.map(describe).join("; ");
-  return error instanceof Error ? error.message : String(error);
+  return messageOf(error);
 }

@@ -49,9 +49,9 @@ export class Leadership {
     return this.#transfer(this.#deps.memberId, target);
   }
 
-  /** Asks the leader, `from`, to transfer the leadership to this member. */
-  async askForLeadership(from: bigint, why: string): Promise<void> {
-    this.#deps.log.info({ from: hexId(from) }, `asking for the leadership ${why}`);
+  /** Asks the leader, `from`, which is about to be removed, to transfer the leadership to this member. */
+  async askForLeadership(from: bigint): Promise<void> {
+    this.#deps.log.info({ from: hexId(from) }, "asking for the leadership before that member is removed");
     await this.#transfer(from, this.#deps.memberId);
   }
 

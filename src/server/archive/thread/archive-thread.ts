@@ -1,6 +1,8 @@
 /** The program of the thread that compresses, encrypts, uploads and downloads. */
+
 import { PassThrough } from "node:stream";
 import { parentPort, workerData } from "node:worker_threads";
+import { messageOf } from "../../../../storage/is-error.ts";
 import { BadObjectError, type Stored, WrongKeyError } from "../archive.ts";
 import { openDirectory } from "./directory.ts";
 import { type Packed, packed } from "./packing.ts";
@@ -87,7 +89,7 @@ parentPort?.on("message", async ({ id, method, args }: Call) => {
     reply = {
       id,
       error: {
-        message: error instanceof Error ? error.message : String(error),
+        message: messageOf(error),
         badPath: error instanceof BadObjectError ? error.path : undefined,
         isWrongKey: error instanceof WrongKeyError,
       },

@@ -93,12 +93,12 @@ export async function writeChunks(exchange: Exchange, chunks: Iterable<string>, 
   }
 }
 
-/** Joins pieces. Only the last chunk is shorter than `chunkChars`. */
-export function* chunksOf(pieces: Iterable<string>, chunkChars = CHUNK_CHARS): Generator<string, undefined> {
+/** Joins pieces. Only the last chunk is shorter than `CHUNK_CHARS`. */
+export function* chunksOf(pieces: Iterable<string>): Generator<string, undefined> {
   let text = "";
   for (const piece of pieces) {
     text += piece;
-    if (text.length < chunkChars) continue;
+    if (text.length < CHUNK_CHARS) continue;
     yield text;
     text = "";
   }

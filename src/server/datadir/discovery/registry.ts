@@ -1,4 +1,5 @@
 import { posix } from "node:path";
+import { messageOf } from "../../../../storage/is-error.ts";
 import { hexId, memberIdOf } from "../../../api/ids.ts";
 import type { Env } from "../../../platform/env.ts";
 import type { Logger } from "../../../platform/logging/log.ts";
@@ -111,7 +112,7 @@ async function withRetries<Result>(request: () => Promise<Result>, deps: Registr
     try {
       return await request();
     } catch (error) {
-      const text = error instanceof Error ? error.message : String(error);
+      const text = messageOf(error);
       if (error instanceof RegistryRefusal) throw new ConfigError(`failed to join discovery cluster (${text})`);
       deps.log.warn({ error: text, "backoff-ms": retryMs }, "retry connecting to discovery service");
       await pause(retryMs, deps);

@@ -54,40 +54,27 @@ export class ClusterKeeper implements Part {
     onRemoved: () => void,
     isCorrupt: () => boolean,
   ) {
-    const { config, env, log, machine, memberId, raft, transport } = replicator;
+    const { config, env, log, machine, memberId, raft, transport, electionMs } = replicator;
     const { cluster } = machine;
     const softState = (): SoftState => replicator.role;
-    const common = { env, scope: replicator.scope, log, memberId, cluster, raft, transport, softState };
+    const common = { env, scope: replicator.scope, log, memberId, cluster, raft, transport, softState, electionMs };
     this.#replicator = replicator;
     this.#data = data;
     this.timeline = timeline;
     this.#lostDiskCheck = lostDiskCheck;
     this.#rootSetup = rootSetup;
     const rankOf = (id: bigint): number => this.priorities.rankOf(id);
-    this.leadership = new Leadership({
-      ...common,
-      rankOf,
-      enqueue: replicator.enqueue,
-      electionMs: config.electionMs,
-    });
+    this.leadership = new Leadership({ ...common, rankOf, enqueue: replicator.enqueue });
     const { leadership } = this;
     const readiness = new ReadinessCheck(replicator, data);
     this.readiness = readiness;
     this.priorities = new Priorities(replicator, leadership, () => isCorrupt() || readiness.stall !== undefined);
-    this.resignation = new Resignation({
-      env,
-      log,
-      replicator,
-      leadership,
-      readiness,
-      rankOf,
-      electionMs: config.electionMs,
-    });
+    this.resignation = new Resignation({ ...common, replicator, leadership, readiness, rankOf });
     this.membership = new Membership({
       ...common,
       observer: replicator.observer,
       appliedIndex: () => machine.appliedIndex,
-      leadership: this.leadership,
+      leadership,
       propose: (change, callLimits) =>
         promised((waiter) => replicator.proposals.proposeConfChange(change, callLimits, waiter)),
       maxLearners: config.maxLearners,
@@ -99,7 +86,6 @@ export class ClusterKeeper implements Part {
       ...common,
       versions: () => versionsOf(cluster, config.etcdVersion),
       pollMs: config.limits.versionPollMs,
-      electionMs: config.electionMs,
       propose: (command) => replicator.propose(command, versionGuard(replicator)),
     });
     this.#versionLog = new VersionLog(replicator);

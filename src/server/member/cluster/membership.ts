@@ -266,7 +266,7 @@ export class Membership {
     const { leadership, memberId, softState } = this.#deps;
     if (softState().leader !== id) return;
     if (id === memberId) await leadership.handOver("before it is removed");
-    else await leadership.askForLeadership(id, "before that member is removed");
+    else await leadership.askForLeadership(id);
   }
 
   /**

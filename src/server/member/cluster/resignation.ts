@@ -9,13 +9,12 @@ import { REACH } from "../readiness/reach.ts";
 import { type ReadinessCheck, STUCK_AFTER } from "../readiness/readiness-check.ts";
 import { askAndAbort, echoes } from "../readiness/readiness-questions.ts";
 
-export interface ResignationDeps extends Pick<Replicator, "env" | "log"> {
+export interface ResignationDeps extends Pick<Replicator, "env" | "log" | "electionMs"> {
   readonly replicator: Replicator;
   readonly leadership: Leadership;
   readonly readiness: Pick<ReadinessCheck, "replication" | "uncommittedMs">;
   /** A voter with a higher rank is a better successor. */
   readonly rankOf: (id: bigint) => number;
-  readonly electionMs: number;
 }
 
 /** The route at which a member answers with `diskDelayText`. Members of etcd and of Quorate 0.1 do not have it. */

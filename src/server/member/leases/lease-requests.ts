@@ -50,21 +50,34 @@ export class LeaseRequests {
     this.#renewals.add(id, limits, waiter);
   }
 
-  timeToLive(id: bigint, withKeys: boolean, limits: CallLimits): Promise<LeaseTime | undefined> {
+  /** Asks the current leader until one answers or the time is over. */
+  async timeToLive(id: bigint, withKeys: boolean, limits: CallLimits): Promise<LeaseTime | undefined> {
     const end = this.#calls.endOf(limits);
-    return this.#ask(
-      limits,
-      end,
-      () => this.timeToLiveHere(id, withKeys),
-      async () => {
-        const leaseTimeToLiveRequest = LeaseTimeToLiveRequest.create({ ID: id, keys: withKeys });
-        const body = encode(LeaseInternalRequest, LeaseInternalRequest.create({ leaseTimeToLiveRequest }));
-        const found = leadersAnswer(await this.#calls.ask(TIME_TO_LIVE, body, end));
-        if (found === "unknown lease") return undefined;
-        // A leader of etcd sends the keys in any order.
-        return { remainingSeconds: found.TTL, grantedSeconds: found.grantedTTL, keys: found.keys.toSorted() };
-      },
-    );
+    let [asked, pauseMs] = [0n, RETRY_MS];
+    for (;;) {
+      if (limits.aborted) throw errors.canceled;
+      const { role, leader } = this.#deps.softState();
+      pauseMs = leader === asked ? Math.min(RETRY_MS, 2 * pauseMs) : FIRST_RETRY_MS;
+      asked = leader;
+      try {
+        if (role === "leader") return await this.timeToLiveHere(id, withKeys);
+        if (leader !== 0n) return await this.#timeToLiveThere(id, withKeys, end);
+      } catch (error) {
+        if (isFinal(error)) throw error;
+      }
+      const reason = this.#calls.reasonToGiveUp(limits, end);
+      if (reason !== undefined) throw reason;
+      await this.#pauses.sleepOrThrow(pauseMs);
+    }
+  }
+
+  async #timeToLiveThere(ID: bigint, keys: boolean, end: number): Promise<LeaseTime | undefined> {
+    const leaseTimeToLiveRequest = LeaseTimeToLiveRequest.create({ ID, keys });
+    const body = encode(LeaseInternalRequest, LeaseInternalRequest.create({ leaseTimeToLiveRequest }));
+    const found = leadersAnswer(await this.#calls.ask(TIME_TO_LIVE, body, end));
+    if (found === "unknown lease") return undefined;
+    // A leader of etcd sends the keys in any order.
+    return { remainingSeconds: found.TTL, grantedSeconds: found.grantedTTL, keys: found.keys.toSorted() };
   }
 
   /** Ends the requests to the former leader, which may never answer. They are repeated at the next one. */
@@ -124,25 +137,5 @@ export class LeaseRequests {
     const { clock, appliedIndex } = this.#deps;
     if (!clock.leading) throw errors.notLeader;
     await waitUntilApplied(this.#deps, index, appliedIndex);
-  }
-
-  /** Asks the current leader until one answers or the time is over. */
-  async #ask<T>(limits: CallLimits, end: number, here: () => Promise<T>, there: () => Promise<T>): Promise<T> {
-    let [asked, pauseMs] = [0n, RETRY_MS];
-    for (;;) {
-      if (limits.aborted) throw errors.canceled;
-      const { role, leader } = this.#deps.softState();
-      pauseMs = leader === asked ? Math.min(RETRY_MS, 2 * pauseMs) : FIRST_RETRY_MS;
-      asked = leader;
-      try {
-        if (role === "leader") return await here();
-        if (leader !== 0n) return await there();
-      } catch (error) {
-        if (isFinal(error)) throw error;
-      }
-      const reason = this.#calls.reasonToGiveUp(limits, end);
-      if (reason !== undefined) throw reason;
-      await this.#pauses.sleepOrThrow(pauseMs);
-    }
   }
 }

@@ -1,5 +1,6 @@
 /** Decides from the answers of the members which stores are wrong (N-13). corruption-check.ts collects the answers. */
 
+import { isMajority } from "../../../../raft/quorum.ts";
 import { NONE } from "../../../../raft/types.ts";
 import type { MemberRole } from "../../../../storage/member-role.ts";
 import type { StateMachine } from "../../state/machine.ts";
@@ -68,7 +69,7 @@ export function blamed(answers: readonly Answer[], members: number): readonly Bl
   const differs = ({ hash, content }: Answer): boolean =>
     content === "more" || content === "fewer" || (hash !== undefined && hash !== own.hash);
   const ifMajority = ({ id, hash }: Answer, others: readonly Answer[]): Blame[] =>
-    2 * others.length > members ? [{ id, hash, others, fuller: [] }] : [];
+    isMajority(others.length, members) ? [{ id, hash, others, fuller: [] }] : [];
   if (members === 1 && isOnlyVoterInDoubt(answers))
     return [{ id: NONE, hash: own.hash, others: answers.slice(1), fuller: [] }];
   if (own.role === "replica") return ifMajority(own, deciding.filter(differs));
@@ -118,7 +119,7 @@ function outvoted(answers: readonly Answer[], members: number): readonly Blame[]
   const undecided = (fuller: readonly Answer[]): Blame[] => [
     { id: NONE, hash: own.hash, others: answers.slice(1), fuller: idsOf(fuller) },
   ];
-  const isMajority = (some: readonly Answer[]): boolean => 2 * some.length > members;
+  const areMajority = (some: readonly Answer[]): boolean => isMajority(some.length, members);
   const allBut = (others: readonly Answer[], all: readonly Answer[], fuller: readonly Answer[]): Blame[] =>
     all.filter((each) => !others.includes(each)).map(({ id, hash }) => ({ id, hash, others, fuller: idsOf(fuller) }));
 
@@ -126,12 +127,12 @@ function outvoted(answers: readonly Answer[], members: number): readonly Blame[]
     ({ hash, content }) => hash !== undefined || content === "more" || content === "fewer",
   );
   const more = compared.filter(({ content }) => content === "more");
-  if (more.length > 0) return isMajority(more) ? allBut(more, compared, more) : undecided(more);
+  if (more.length > 0) return areMajority(more) ? allBut(more, compared, more) : undecided(more);
   const notFewer = compared.filter(({ content }) => content !== "fewer");
   const fuller = notFewer.length < compared.length ? notFewer : [];
   const holdersOf = ({ hash }: Answer): Answer[] => notFewer.filter((each) => each.hash === hash);
   if (holdersOf(own).length === compared.length) return [];
-  const right = notFewer.map(holdersOf).find(isMajority);
+  const right = notFewer.map(holdersOf).find(areMajority);
   if (right === undefined) return undecided(fuller);
   const ahead = compared.filter((each) => each.content === "maybe more" && !right.includes(each));
   return ahead.length > 0 ? undecided(ahead) : allBut(right, compared, fuller);

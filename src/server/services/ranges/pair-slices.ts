@@ -2,7 +2,7 @@ import { encode } from "../../../../proto/codec.ts";
 import { RangeResponse } from "../../../../proto/generated/etcdserverpb.ts";
 import { EncodedResponse } from "../../../api/rpc.ts";
 
-const NO_PAIRS: readonly Uint8Array[] = [];
+export const NO_PAIRS: readonly Uint8Array[] = [];
 
 /** Builds a range response from slices of pairs. If there is more than one slice, each is encoded in its own turn. */
 export class PairSlices {

@@ -24,7 +24,7 @@ import {
 } from "../../state/range.ts";
 import { sortInSlices } from "../../state/slices.ts";
 import { KeySlice } from "./key-slice.ts";
-import { PairSlices } from "./pair-slices.ts";
+import { NO_PAIRS, PairSlices } from "./pair-slices.ts";
 import { type PartSource, sendInParts, type Walk, walkByKey, walkSorted } from "./range-parts.ts";
 import type { ReadBudget, ReadShare } from "./read-budget.ts";
 import { batchLimits } from "./read-jobs.ts";
@@ -39,8 +39,6 @@ export interface SelectedRange {
   readonly request: RangeRequest;
   readonly result: RangeResult;
 }
-
-const NO_PAIRS: readonly Uint8Array[] = [];
 
 /** Receives the rows of one slice, which begin at the index `at`. The read waits for a returned promise. */
 type OnSlice = (rows: readonly Uint8Array[], at: number) => void | Promise<void>;

@@ -312,7 +312,7 @@ describe("a leader transfers the leadership before its removal", () => {
 
   test("a follower requests it, and gives up after an election timeout", async () => {
     const enqueued: unknown[] = [];
-    const call = track(transfer(() => soft, enqueued).askForLeadership(2n, "in a test"));
+    const call = track(transfer(() => soft, enqueued).askForLeadership(2n));
     await env.advance(900);
     expect([enqueued, call.state]).toEqual([[{ kind: "transferLeader", to: SELF }], "waiting"]);
     await env.advance(200);

@@ -1,5 +1,5 @@
 import { gunzipSync, inflateSync } from "node:zlib";
-import { isError } from "../../../../../storage/is-error.ts";
+import { isError, messageOf } from "../../../../../storage/is-error.ts";
 import { ApiError, Code } from "../../../../api/errors.ts";
 import type { ClientAccount } from "./client-account.ts";
 
@@ -53,7 +53,7 @@ function inflated(
   } catch (thrown) {
     const isTooLarge = isError(thrown) && "code" in thrown && thrown.code === "ERR_BUFFER_TOO_LARGE";
     if (isTooLarge) return inflatesTooFar(maxBytes);
-    const reason = isError(thrown) ? thrown.message : String(thrown);
+    const reason = messageOf(thrown);
     return new ApiError(Code.Internal, `grpc: failed to decompress the received message: ${reason}`);
   } finally {
     client.inflated(work);

@@ -26,7 +26,7 @@ export function sendMessage<T>(
     const plain = encodeFramed(codec, message, size).subarray(PREFIX_BYTES);
     const compressed = gzipSync(plain, { level: constants.Z_BEST_SPEED });
     stream.sendHead(isGzip);
-    stream.queue(framed(1, compressed));
+    stream.queue(framedCompressed(compressed));
     return size;
   }
   stream.sendHead(isGzip);
@@ -87,9 +87,9 @@ function writeFramed<T>(codec: Codec<T>, message: T, size: number, out: Buffer, 
   codec.write(message, out, at + PREFIX_BYTES);
 }
 
-function framed(flag: number, bytes: Buffer): Buffer {
+function framedCompressed(bytes: Buffer): Buffer {
   const out = Buffer.allocUnsafeSlow(PREFIX_BYTES + bytes.length);
-  writePrefix(out, 0, flag, bytes.length);
+  writePrefix(out, 0, 1, bytes.length);
   bytes.copy(out, PREFIX_BYTES);
   return out;
 }
