@@ -5,7 +5,7 @@
  * Among more voters, the follower *polls* the others while it asks the leader. The leader answers at once, and the follower uses
  * that answer when a majority has confirmed the leader.
  *
- * etcd and earlier releases do not answer polls, and a follower may reach only its leader. A follower therefore relies on a poll
+ * etcd does not answer polls, and a follower may reach only its leader. A follower therefore relies on a poll
  * only if a recent one has succeeded, and no answer of the leader waits for a majority. Otherwise, the leader confirms itself with a round.
  */
 
@@ -20,7 +20,7 @@ const MAX_POLLS = 32;
 
 export function forwardRead(raft: Raft, id: Uint8Array): void {
   const { id: from, leader, term } = raft;
-  // A leader that binds no proposals is etcd or an old release, and always starts a round.
+  // A leader that binds no proposals is etcd, and always starts a round.
   const needsPoll = isVoter(raft, from) && !isMajorityWith(raft, leader) && bindsProposals(raft);
   const polls = needsPoll && doPollsSucceed(raft);
   raft.outbox.push({ type: "MsgReadIndex", from, to: leader, term, id, polls: polls || undefined });

@@ -116,7 +116,7 @@ export interface Leadership {
 export interface ReadRequest {
   readonly from: NodeId;
   readonly id: Uint8Array;
-  /** The term in which the member asked, or 0 if it runs etcd or an earlier release. */
+  /** The term in which the member asked, or 0 if it runs etcd. */
   readonly term: number;
   readonly polls?: true | undefined;
 }

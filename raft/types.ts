@@ -86,7 +86,7 @@ export interface Snapshot {
 export type Digest = number | undefined;
 
 interface Envelope {
-  /** Of the sender's log at `index`, or at `commit` in a message without an index. etcd and earlier releases send none. */
+  /** Of the sender's log at `index`, or at `commit` in a message without an index. etcd sends none. */
   readonly digest?: Digest;
   readonly from: NodeId;
   readonly to: NodeId;
@@ -94,7 +94,7 @@ interface Envelope {
   readonly term: number;
 }
 
-/** As leader of this term, the sender accepts a MsgProp that is bound to the term. etcd and earlier releases do not. */
+/** As leader of this term, the sender accepts a MsgProp that is bound to the term. etcd does not. */
 type BindingOffer = true | undefined;
 
 /** The messages of the peer protocol, with the fields that etcd uses for each type. */
@@ -123,8 +123,8 @@ export type Message = Envelope &
         readonly context: Uint8Array;
         readonly binds?: BindingOffer;
         /**
-         * Above each serial number that the leader has accepted from the receiver in this term. etcd and releases before 0.7.0 send
-         * none, and append every copy of a MsgProp.
+         * Above each serial number that the leader has accepted from the receiver in this term. etcd sends none,
+         * and appends every copy of a MsgProp.
          */
         readonly nextSerial?: number | undefined;
       }

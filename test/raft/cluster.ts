@@ -252,7 +252,7 @@ export function resubmit(cluster: Cluster, member: Member): void {
   for (const [command, term] of [...member.bound]) if (term < member.image.term) submit(cluster, member, command);
 }
 
-/** A follower asks as etcd and earlier releases do, without its term. */
+/** A follower asks as etcd does, without its term. */
 export function readAsEtcd(cluster: Cluster, member: Member, read: string): void {
   const { raft, id } = member;
   if (raft?.role !== "follower" || raft.leader === NONE) return;

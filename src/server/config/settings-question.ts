@@ -17,7 +17,7 @@ const isAnswer = shape<SettingsAnswer>({
   now: time,
 });
 
-/** Members of etcd and of Quorate before 0.4 do not have this route. */
+/** Members of etcd do not have this route. */
 export const SETTINGS: Question<SettingsAnswer> = {
   method: "GET",
   path: "/quorate/settings",

@@ -1,4 +1,4 @@
-/** Asks the peers for their member lists, which etcd and all releases give. joining/endpoint.ts asks the questions of --join. */
+/** Asks the peers for their member lists, which etcd gives too. joining/endpoint.ts asks the questions of --join. */
 
 import { crc32c } from "../../../storage/crc32c.ts";
 import { hasRun, type MemberRecord } from "../../../storage/stored-json.ts";

@@ -21,13 +21,13 @@ const MAX_TERM_OR_INDEX = 2 ** 52;
 const MAX_CONTEXT_BYTES = 64;
 
 /**
- * The type of a MsgProp that is bound to its term. etcd and earlier releases do not know it. So they never append it, even if
- * one of them has replaced the receiver while the message was on its way.
+ * The type of a MsgProp that is bound to its term. etcd does not know it. So etcd never appends it, even if
+ * it has replaced the receiver while the message was on its way.
  */
 const BOUND_PROPOSAL = 100;
 /**
- * etcd and earlier releases read `rejectHint` only in a rejection. In other messages, it carries this value for `binds` and `polls`.
- * Release 0.5.0 also uses the field in a MsgApp and an acknowledgement, to let a follower commit before its leader. Both must stay 0.
+ * etcd reads `rejectHint` only in a rejection. In other messages, it carries this value for `binds` and `polls`.
+ * It must stay 0 in a MsgApp and an acknowledgement, because a peer that is too old could then commit before its leader.
  */
 const FLAG = 1;
 /** The `rejectHint` of a MsgPoll and a MsgPollResp. Both travel as a MsgHeartbeatResp, which the followers of every version ignore. */
@@ -51,7 +51,7 @@ export function toWire(m: Message): raftpb.Message {
         EMPTY,
       );
     case "MsgHeartbeat": {
-      // Serial numbers travel as `index`, which etcd and earlier releases ignore in a heartbeat and in a proposal.
+      // Serial numbers travel as `index`, which etcd ignores in a heartbeat and in a proposal.
       const { nextSerial = 0, commit, binds, context } = m;
       return wire(m, raftpb.MessageType.MsgHeartbeat, nextSerial, 0, NO_ENTRIES, commit, false, hintOf(binds), context);
     }

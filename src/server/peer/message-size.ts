@@ -1,7 +1,7 @@
 import { entryBytes, type Message } from "../../../raft/types.ts";
 
 /**
- * A received message may have this many entries, which take 20 MiB of heap. etcd and earlier releases put up to 1 MiB into a message,
+ * A received message may have this many entries, which take 20 MiB of heap. etcd puts up to 1 MiB into a message,
  * which is about half as many of the smallest commands.
  */
 export const MAX_MESSAGE_ENTRIES = 1 << 17;

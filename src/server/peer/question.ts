@@ -5,7 +5,7 @@ import { StoredJsonError } from "../../../storage/stored-json.ts";
 import { hexId } from "../../api/ids.ts";
 import { PeerCallError, type PeerRequest, type PeerResponse, type PeerTransport } from "./transport.ts";
 
-/** Has the id of the member that answers. Members of etcd and of Quorate before 0.6 do not send it. */
+/** Has the id of the member that answers. Members of etcd do not send it. */
 export const MEMBER_HEADER = "x-quorate-member";
 
 /** The caller and the route (src/server/member/peer-routes.ts) share this declaration. */
@@ -40,7 +40,7 @@ export interface Call extends Pick<PeerRequest, "headers" | "body"> {
 }
 
 /**
- * - `unsupported`: the peer does not have the route. It runs etcd or an earlier release, or lacks a flag.
+ * - `unsupported`: the peer does not have the route. It runs etcd or the previous release, or lacks a flag.
  * - `silent`: there is no response from this cluster and timeline.
  * - `invalid`: the response is an error, such as 503 from a peer that starts, or fails the check of the question.
  * - `another member`: the address of the peer leads to another member, for example through an outdated DNS record.

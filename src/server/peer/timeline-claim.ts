@@ -20,7 +20,7 @@ export function isClaim(text: unknown): text is string {
 
 /**
  * Whether two members may exchange entries, votes and data. A claim is a timeline id, NEW or UNNAMED. It is undefined for etcd,
- * for earlier releases, and for a member that has lost all its data.
+ * and for a member that has lost all its data.
  */
 export function mayExchange(own: string | undefined, other: string | undefined): boolean {
   return own === undefined || other === undefined || own === other;

@@ -82,7 +82,7 @@ export interface OutgoingSnapshot {
    * not change after it was returned. `return` is called however the transfer ends, and not awaited.
    */
   readonly file: AsyncIterable<Uint8Array>;
-  /** The file is not bbolt. It goes to a path that etcd and Quorate 0.1 refuse, in case one has replaced the receiver. */
+  /** The file is not bbolt. It goes to a path that etcd refuses, in case etcd has replaced the receiver. */
   readonly hasSegments?: boolean;
 }
 

@@ -13,7 +13,7 @@ const KINDS = ["running", "withdrawn", "offline", "empty", "busy", "archive", "u
  * - `empty`: a process without data.
  * - `busy`: a process that reads or receives data, and can say more later.
  * - `archive`: one timeline in the archive.
- * - `unknown`: a member of etcd or of a release before 0.7, which tells only its member list.
+ * - `unknown`: a member of etcd, which tells only its member list.
  */
 export type SourceKind = (typeof KINDS)[number];
 

@@ -63,7 +63,7 @@ const FIRST_VERSION_WITH_STORAGE_VERSION = [3, 6] as const;
 export class ClusterState implements Cluster {
   readonly #backend: Backend;
   /**
-   * Used only if the entry that adds a learner contains no limit. Members of etcd and old versions of Quorate write
+   * Used only if the entry that adds a learner contains no limit. Members of etcd write
    * such entries. In a cluster with them, the limit must be the same on every member.
    */
   readonly #maxLearners: number;

@@ -62,7 +62,7 @@ export interface Look {
   readonly metrics?: Metrics | undefined;
   readonly failsReads?: boolean | undefined;
   readonly condition?: Condition | undefined;
-  /** What data the process has. Releases before 0.7 and etcd do not tell it. */
+  /** What data the process has. etcd does not tell it. */
   readonly source?: Source | undefined;
   /** The report on clients, or why there is none. */
   readonly usage?: UsageResponse | string | undefined;
@@ -221,7 +221,7 @@ export async function readMetrics(
 
 const MAX_JSON_LENGTH = 64 << 10;
 
-/** Returns undefined for etcd and earlier releases, and after a failure. The doctor then uses released-texts.ts. */
+/** Returns undefined for etcd, and after a failure. The doctor then uses released-texts.ts. */
 async function readJson<T>(
   session: Session,
   url: string,

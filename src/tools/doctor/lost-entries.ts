@@ -1,11 +1,11 @@
 /**
- * Finds stalled followers of etcd and of releases before 0.6.0, whose leaders do not report them. A leader repeats entries until
+ * Finds stalled followers of etcd, whose leaders do not report them. A leader repeats entries until
  * they are acknowledged. So it sends many more bytes than arrive, even when no client writes any more.
  */
 import type { Evidence } from "./evidence.ts";
 import type { Vitals } from "./vitals.ts";
 
-/** 0.5.0 pauses for some seconds between its repetitions. */
+/** A leader may pause for some seconds between its repetitions. */
 const REPETITION_MS = 4_000;
 export const LOSS_WINDOW_MS = 6_000;
 /** Members are not asked at the same instant, so their counts always differ a little. */

@@ -1,5 +1,5 @@
 /**
- * Turns the texts of members into facts, so that no rule reads them. etcd and earlier releases have no other form of these
+ * Turns the texts of members into facts, so that no rule reads them. etcd has no other form of these
  * facts. Neither has a member whose HTTP pages are out of reach.
  */
 import type { ErrorKind } from "../../api/condition.ts";

@@ -2,7 +2,7 @@
 import { type MemberState, STATE_NAMES, type StateName } from "../../platform/member-state.ts";
 import type { Metrics } from "../cli/connection/metrics.ts";
 
-/** etcd and earlier releases do not have the metric. */
+/** etcd does not have the metric. */
 export function stateNameIn(metrics: Metrics | undefined): StateName | undefined {
   const current = metrics?.series("quorate_member_state").find(({ value }) => value === 1);
   return STATE_NAMES.find((name) => name === current?.labels["state"]);

@@ -27,9 +27,9 @@ export interface Vitals {
   readonly errors: readonly ReportedProblem<ErrorKind | "other">[];
   /** The data directory is gone, and the member has withdrawn from the cluster. */
   readonly hasLostData?: boolean;
-  /** etcd tells none, and earlier releases only some. */
+  /** etcd tells none. */
   readonly state?: StateName | undefined;
-  /** The member's own verdict. etcd and releases before 0.6.0 tell neither this nor `stalledPeers`. */
+  /** The member's own verdict. etcd tells neither this nor `stalledPeers`. */
   readonly hindrance?: Stall | undefined;
   readonly stalledPeers?: readonly string[] | undefined;
   readonly movedTo?: Condition["movedTo"];

@@ -26,7 +26,7 @@ export class KeyRequests extends Requests {
     return { key: key === "\0" ? "k" : key, rangeEnd: rangeEnd === "\0" ? "l" : rangeEnd };
   }
 
-  /** Members may run etcd or a release up to 0.5, which answer conditions alone from their own state. */
+  /** Members may run etcd, which answers conditions alone from its own state. */
   override txn(depth = 0): TxnRequest {
     const txn = super.txn(depth);
     return hasOnlyConditions(txn) ? { ...txn, compare: [] } : txn;

@@ -145,7 +145,7 @@ const rows: Record<string, Row> = {
 const askWith = (question: UntimedQuestion<unknown>, request: PeerTransport["request"]) =>
   askWithin({ transport: { request }, scope: new AbortController() }, PEER, question, { timeoutMs: 1_000 });
 
-/** Without `from`, the response is that of etcd or of an earlier release. */
+/** Without `from`, the response is that of etcd. */
 function outcomeFor(question: UntimedQuestion<unknown>, status: number, body: Body, from?: bigint) {
   const headers = { "x-etcd-cluster-id": "c1", [MEMBER_HEADER]: from?.toString(16) };
   return askWith(question, async () => ({ status, headers, body: Buffer.from(body) }));

@@ -31,7 +31,7 @@ class Voter {
   readonly node: Node;
   readonly appliedKeys: string[] = [];
   readonly outcomes: unknown[] = [];
-  /** The offers that it leaves out, like etcd and earlier releases. */
+  /** The offers that it leaves out, like etcd. */
   lacks: { binds?: undefined; nextSerial?: undefined } = {};
   readonly #proposals: Proposals;
 
@@ -139,7 +139,7 @@ test("a proposal that reaches its leader in a later term is not applied a second
   expectApplied("k");
 });
 
-test("a proposal for etcd or an earlier release is not repeated, because it can reach the next leader", async () => {
+test("a proposal for etcd is not repeated, because it can reach the next leader", async () => {
   b.lacks = { binds: undefined, nextSerial: undefined };
   await a.handOverTo(b);
   await c.put("k");
@@ -235,7 +235,7 @@ describe("after a broken connection to the leader", () => {
     expectApplied("k");
   });
 
-  test("a proposal is not sent again to a leader of an earlier release", async () => {
+  test("a proposal is not sent again to a leader that does not drop copies", async () => {
     b.lacks = { nextSerial: undefined };
     await env.advance(200);
     await a.handOverTo(b);

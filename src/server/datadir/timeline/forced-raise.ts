@@ -1,7 +1,7 @@
 /**
  * Raises the revision of a cluster that `quorate force-new-cluster` has forced, before the member serves clients again.
  *
- * The raise is no log entry, because etcd and earlier releases could not apply it. The member changes its state store, and deletes
+ * The raise is no log entry, because etcd could not apply it. The member changes its state store, and deletes
  * the log before that point. So every member that joins later gets the raised revision with a copy of the store.
  *
  * 1. force-new-cluster.ts writes the marker `raising`, and then its entries, which begin a new segment of the log.
@@ -60,7 +60,7 @@ export async function writeRaiseMark(disk: Disk, dirs: DataDirs, mark: RaiseMark
  * may have peers, whose stores would then differ from its own:
  *
  * - After a crash between the marker and the entries, the member still has its former timeline.
- * - An earlier release ignores the marker. If it has run with this data, its election has raised the term.
+ * - A program such as etcd ignores the marker. If it has run with this data, its election has raised the term.
  */
 export function pendingRaise({ raiseMark, timeline, restored }: MemberData): RaiseMark | undefined {
   const isPending = raiseMark?.historyId === timeline.history?.id && raiseMark?.term === restored.hardState.term;

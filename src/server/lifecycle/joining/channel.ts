@@ -66,7 +66,7 @@ export class Channel {
     return new NoReply("unusable", STATUS_TEXTS[status] ?? `does not answer like a member (status ${status})`);
   }
 
-  /** What the process there has. It needs no token, and a member of an earlier release does not tell it. */
+  /** What the process there has. It needs no token. */
   describe(url: string, timeoutMs: number): Promise<Source | undefined> {
     return sourceAt(url, timeoutMs, this.#host);
   }

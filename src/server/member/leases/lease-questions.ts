@@ -6,7 +6,7 @@ import type { UntimedQuestion } from "../../peer/question.ts";
 import type { PeerResponse } from "../../peer/transport.ts";
 import { decodeOutcomes } from "./renewal-batch.ts";
 
-/** See renewal-batch.ts. Members of etcd and of Quorate before 0.5 do not have this route. */
+/** See renewal-batch.ts. Members of etcd do not have this route. */
 export const RENEWALS: UntimedQuestion<number[]> = {
   method: "POST",
   path: "/quorate/renewals",

@@ -17,7 +17,7 @@ export interface Reach {
 
 const isReach = shape<Reach>({ reached: list(text) });
 
-/** The body has the ids of the members to call, separated by commas. Quorate before 0.6 does not have this route. */
+/** The body has the ids of the members to call, separated by commas. */
 export const REACH: Question<Reach> = {
   method: "POST",
   path: "/quorate/reach",

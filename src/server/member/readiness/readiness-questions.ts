@@ -1,4 +1,4 @@
-/** What a member without progress asks its peers. Members of etcd and of Quorate before 0.6 do not have these routes. */
+/** What a member without progress asks its peers. Members of etcd do not have these routes. */
 import { flag, parseAs, shape, text } from "../../../platform/json-shape.ts";
 import { askWithin, type Call, type Outcome, type Question, type UntimedQuestion } from "../../peer/question.ts";
 import { ForeignPeerError } from "../../peer/transport.ts";

@@ -16,7 +16,7 @@ const QUESTIONS_PER_ELECTION = 4;
 
 /**
  * The end of a voter's log. `pending`: the voter has not answered yet, or is still opening its data. `none`: it is down, has no
- * data of this timeline, or runs etcd or an earlier release.
+ * data of this timeline, or runs etcd.
  */
 type PeerLog = LogPoint | "pending" | "none";
 

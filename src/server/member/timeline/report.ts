@@ -31,7 +31,7 @@ export interface Report extends Position {
   /** What the timeline says about the member that has asked. */
   readonly standing: Standing;
   readonly entries: readonly Fingerprint[];
-  /** The applied entry that is nearest to the index of the question. Earlier releases may lack this field and those after it. */
+  /** The applied entry that is nearest to the index of the question. */
   readonly point?: Restored["before"] | undefined;
   /** The entry before the first one of the log. Only its term is left, which the member still sends to followers. */
   readonly before?: LogPoint | undefined;

@@ -155,7 +155,7 @@ export class TimelineKeeper implements Part {
     await this.#known.save();
   }
 
-  /** Waits for every member, because one that is down, is behind or runs an earlier release may have an id that the rest has lost. */
+  /** Waits for every member, because one that is down, is behind or runs etcd may have an id that the rest has lost. */
   async #nameRunningCluster(): Promise<void> {
     const replicator = this.#replicator;
     const isWanted = (): boolean => this.#known.claim === UNNAMED && !this.#replicator.scope.hasEnded;

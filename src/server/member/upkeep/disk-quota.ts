@@ -14,7 +14,7 @@ export interface CapacityAnswer {
 
 const isAnswer = shape<CapacityAnswer>({ member: text, bytes: optional(count) });
 
-/** Members of etcd and of Quorate before 0.7 do not have this route. */
+/** Members of etcd do not have this route. */
 export const CAPACITY: Question<CapacityAnswer> = {
   method: "GET",
   path: "/quorate/capacity",

@@ -20,8 +20,8 @@
  * no other member can have been the leader, and this member has its own vote in that term. The new term also makes its
  * log newer than all others in later elections.
  *
- * The cluster gets a new timeline id. It is stored before the entries, and counts only once the log has them. Members of etcd and of
- * earlier releases have no such id. If some were added after this member had lost contact, and have a majority in their own
+ * The cluster gets a new timeline id. It is stored before the entries, and counts only once the log has them. Members of etcd
+ * have no such id. If some were added after this member had lost contact, and have a majority in their own
  * list, they can depose it as soon as it is not the only voter.
  *
  * The revision is raised before the member runs (forced-raise.ts), unless the command has --keep-revision.
@@ -101,7 +101,7 @@ function wantedRaise(config: Config, opened: MemberData, order: Order | undefine
   const { raiseMark } = opened;
   if (order === undefined && raiseMark && tornEntry(config, opened)?.index === raiseMark.formerEnd + 1)
     return raiseMark;
-  // The flag of an earlier release has written no marker.
+  // The flag of 0.7.0 has written no marker.
   if (order === undefined ? !config.forceNewCluster : order.keepsRevision) return undefined;
   const knownRevision = Math.max(order?.knownRevision ?? 0, opened.machine.mvcc.currentRevision);
   if (knownRevision > MAX_RAISABLE) {

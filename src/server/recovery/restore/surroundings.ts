@@ -78,7 +78,7 @@ export function siblingNote({ name }: Answered): string {
 export function refuseSplitBrain({ own, peers: answers }: Surroundings, isOneOfSeveral = false): void {
   // Without a timeline of its own, the data may belong to a cluster whose other members this command has just restored.
   const peers = answers.filter((peer) => isSameTimeline(peer, own) && (own.timeline || !isOneOfSeveral));
-  // Members of etcd and of earlier releases do not tell whether they have a leader.
+  // Members of etcd do not tell whether they have a leader.
   const running = peers.filter(({ kind }) => kind === "running" || kind === "unknown");
   const voters = running[0]?.members?.filter(({ isVoter }) => isVoter) ?? [];
   const voting = running.filter(({ memberId }) => memberId === undefined || voters.some(({ id }) => id === memberId));

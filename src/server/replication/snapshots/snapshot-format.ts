@@ -5,7 +5,7 @@ import { SEGMENTS_FORMAT } from "../../datadir/files/store-file.ts";
 import type { Question } from "../../peer/question.ts";
 import type { HttpHeaders, PeerHttpAnswer } from "../../peer/transport.ts";
 
-/** Members of etcd and of Quorate 0.1 do not have it. */
+/** Members of etcd do not have it. */
 export const SNAPSHOT_FORMAT: Question<ReceivedFile[]> = {
   method: "GET",
   path: "/quorate/snapshot-format",

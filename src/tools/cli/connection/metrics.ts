@@ -132,7 +132,7 @@ export async function socketTo(address: Address, signal: AbortSignal): Promise<S
   throw failure;
 }
 
-/** Returns the timeline that the member claims for itself. etcd and earlier releases have none. */
+/** Returns the timeline that the member claims for itself. etcd has none. */
 export function timelineIn(metrics: Metrics | undefined): string | undefined {
   const id = metrics?.series("etcd_server_id")[0]?.labels["server_id"];
   return metrics?.series("quorate_history_revision").find(({ labels }) => labels["member"] === id)?.labels["history"];

@@ -8,7 +8,7 @@ import { isRequestError, requestMessage } from "../failure.ts";
 import type { MemberUsage } from "./summary.ts";
 
 export const ONLY_ROOT = "only a user with the role root may see the clients: use --user";
-export const NOT_COUNTED = "it runs etcd or an earlier Quorate, which do not count clients";
+export const NOT_COUNTED = "it runs etcd, which does not count clients";
 
 export function whyNoUsage(error: unknown): string {
   if (!isRequestError(error)) return requestMessage(error);

@@ -71,7 +71,7 @@ function insert(warnings: readonly Problem[], problems: readonly Problem[]): Pro
 function nextStepFor({ survey: { looks } }: Evidence): NextStep | undefined {
   const isSilent = ({ failure, source }: (typeof looks)[number]) => !source && NO_PROCESS.includes(failure?.kind);
   const asked = looks.filter(({ isGiven, source, failure }) => isGiven || source !== undefined || !failure?.isStranger);
-  // A member of etcd or of an earlier release, or one that refuses this program, may have any data.
+  // A member of etcd, or one that refuses this program, may have any data.
   if (asked.some((look) => look.source === undefined && !isSilent(look))) return undefined;
   const sources = new Map(
     asked.flatMap(({ source }) => (source ? [[`${source.name} ${source.memberId}`, source]] : [])),

@@ -44,7 +44,7 @@ function valuesOf({ members }: Evidence): Map<string, Map<string, string[]>> {
 
 export const differentSettings: Rule = (evidence) =>
   [...valuesOf(evidence)].flatMap(([setting, values]): Finding | [] => {
-    // `archiveProblems` reports members without an archive, also those of earlier releases.
+    // `archiveProblems` reports members without an archive.
     const isReported = (name: string): boolean => evidence.members.some((each) => each.name === name && each.metrics);
     if (setting === "archive" && values.has("none") && [...values.values()].every((names) => names.some(isReported)))
       values.delete("none");

@@ -56,7 +56,7 @@ const compaction = (evidence: Evidence, revision: number): string =>
 const defrag = (evidence: Evidence, members?: readonly Answering[]): string =>
   commandOf(evidence, ["defrag", "--command-timeout=10m"], members);
 
-/** Undefined for etcd, for replicas and for earlier releases, which do not have the setting. */
+/** Undefined for etcd and for replicas, which do not have the setting. */
 function compactsBeforeQuota(member: Answering): boolean | undefined {
   const value = settingOf(member, SETTING);
   return value === undefined ? undefined : value === "true";

@@ -81,7 +81,7 @@ test("a peer that does not answer in time counts as busy, until it loses its con
 test.each([
   ["it has few clients", { connections: 499 }],
   ["its own clients still wait for their handshakes", { waitingHandshakes: 2_900 }],
-  ["its peer runs etcd or an earlier release", { status: 404 }],
+  ["its peer runs etcd", { status: 404 }],
   ["it refuses its clients", { isServing: false }],
   ["the busy peer is a replica", { peerRole: "replica" }],
   ["its peer is down", { isPeerActive: false }],

@@ -25,7 +25,7 @@ let alarms: AlarmMember[];
 let isLeader: boolean;
 let errorsLogged: Record<string, unknown>[];
 let asked: string[];
-/** The positions that other members report. A member without one is an etcd, or an older release. */
+/** The positions that other members report. A member without one is an etcd. */
 let positions: Map<bigint, Position>;
 let headerRevisions: Map<bigint, number>;
 let finishedCompaction: number | undefined;

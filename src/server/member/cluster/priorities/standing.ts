@@ -16,7 +16,7 @@ export interface Standing {
   readonly chosenTerm?: number | undefined;
 }
 
-/** Members of etcd and of Quorate before 0.5 do not have this route. */
+/** Members of etcd do not have this route. */
 export const STANDING: Question<Standing> = {
   method: "POST",
   path: "/quorate/priority",

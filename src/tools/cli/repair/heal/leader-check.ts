@@ -2,7 +2,7 @@ import type { Host } from "../../../../server/lifecycle/host.ts";
 import { ASK_MS, type MemberList } from "../../../../server/lifecycle/survey.ts";
 import { PeerCallError } from "../../../../server/peer/transport.ts";
 
-/** etcd and all releases answer this request after a linearizable read, which needs a leader with a quorum. It needs no user. */
+/** etcd and Quorate answer this request after a linearizable read, which needs a leader with a quorum. It needs no user. */
 const LINEARIZABLE_PATH = "/downgrade/enabled";
 
 /** Returns the lists of the peers that have a leader now. */
