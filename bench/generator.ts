@@ -1,13 +1,13 @@
 /**
  * The program that generates the load. It is separate from the servers, so that their CPU time can be distinguished.
  */
-import { serve } from "../test/stress/helper.ts";
-import { watchOwnPauses } from "../test/stress/own-pauses.ts";
+import { serve } from "../test/support/helper.ts";
 import { beginLoad, closeAll, type Order, openAll, type Running } from "./begin-load.ts";
 import { finished, startLoop, told } from "./closed-loop.ts";
 import { openRaw } from "./lane.ts";
 import { inTime } from "./load.ts";
 import type { Faults, Measured } from "./meter.ts";
+import { watchOwnPauses } from "./own-pauses.ts";
 import { askEach } from "./questions.ts";
 
 export interface Generated extends Measured {

@@ -1,6 +1,6 @@
 /** One measurement: a new cluster, one workload, one period of time. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { Helper } from "../test/stress/helper.ts";
+import { Helper } from "../test/support/helper.ts";
 import type { Order } from "./begin-load.ts";
 import type { Generated, GeneratorDesk } from "./generator.ts";
 import type { Spread } from "./histogram.ts";

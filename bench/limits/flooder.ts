@@ -4,8 +4,8 @@ import { constants, setPriority } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import { connect as connectTls } from "node:tls";
 import { rpcs } from "../../proto/generated/services.ts";
-import { serve } from "../../test/stress/helper.ts";
 import { ApiClient } from "../../test/support/client.ts";
+import { serve } from "../../test/support/helper.ts";
 
 export interface Flood {
   /** `handshakes` needs a port with TLS, the others one without. */

@@ -1,9 +1,9 @@
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { openFilesLimit } from "../../src/platform/process/open-files.ts";
-import { Helper } from "../../test/stress/helper.ts";
 import type { ApiClient } from "../../test/support/client.ts";
 import { startCluster } from "../../test/support/cluster.ts";
+import { Helper } from "../../test/support/helper.ts";
 import { Load } from "../../test/support/load.ts";
 import { freePort } from "../../test/support/ports.ts";
 import { enableAuth } from "../../test/support/requests.ts";

@@ -1,5 +1,5 @@
 /** Starts the processes of the clients (clients/process.ts), which record their history in the directory of a round. */
-import { Helper } from "../stress/helper.ts";
+import { Helper } from "../support/helper.ts";
 import type { ClientDesk } from "./clients/process.ts";
 import { PASSWORD, type Settings } from "./clients/site.ts";
 import { now, recordEvent } from "./events.ts";

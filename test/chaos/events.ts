@@ -2,9 +2,11 @@
 
 import { appendFileSync, existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { now } from "../stress/clock.ts";
 
-export { now };
+/** Milliseconds of CLOCK_MONOTONIC, which is the same in all processes. */
+export function now(): number {
+  return Number(process.hrtime.bigint()) / 1e6;
+}
 
 /** The content of round.json. */
 export interface Round {

@@ -1,7 +1,6 @@
 /** node scripts/test/patroni.mjs [options]: see USAGE. */
 import { parseArgs } from "node:util";
-import { describe } from "../stress/report.ts";
-import { runPatroni } from "./run.ts";
+import { type Report, runPatroni } from "./run.ts";
 
 const USAGE = `usage: node scripts/test/patroni.mjs [options]
 Two PostgreSQL nodes, kept available by Patroni, which uses three Quorate
@@ -13,6 +12,7 @@ the same time. 2: wrong words, a signal, or something did not start.
 `;
 const BROKEN = 1;
 const UNKNOWN = 2;
+const LABEL_WIDTH = 32;
 
 async function main(words: readonly string[]): Promise<number> {
   const { values } = parseArgs({
@@ -31,6 +31,12 @@ async function main(words: readonly string[]): Promise<number> {
   const report = await runPatroni(plan, say);
   process.stdout.write(`${describe(report)}\n`);
   return report.problems.length > 0 ? BROKEN : 0;
+}
+
+function describe({ title, rows, problems }: Report): string {
+  const figures = rows.map(([label, value]) => `${label.padEnd(LABEL_WIDTH)}${value}`);
+  const verdict = problems.length === 0 ? "every promise kept" : `BROKEN: ${problems.length}`;
+  return [title, ...figures, verdict, ...problems].join("\n  ");
 }
 
 function say(line: string): void {

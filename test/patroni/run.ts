@@ -4,7 +4,6 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { count, ms, type Report, type Say } from "../stress/report.ts";
 import { type Cluster, root, startCluster } from "../support/cluster.ts";
 import { freePorts } from "../support/ports.ts";
 import { until } from "../support/until.ts";
@@ -26,6 +25,19 @@ export interface Plan {
   readonly minutes: number;
   readonly commitsPerSecond: number;
 }
+
+export interface Report {
+  readonly title: string;
+  readonly rows: readonly (readonly [label: string, value: string])[];
+  /** Violated guarantees. */
+  readonly problems: readonly string[];
+}
+
+/** Says how far a run is. */
+type Say = (line: string) => void;
+
+const count = (value: number): string => Math.round(value).toLocaleString("en-US");
+const ms = (value: number): string => `${count(value)} ms`;
 
 interface Scene {
   readonly cluster: Cluster;
@@ -217,30 +229,17 @@ function list(rows: readonly number[]): string {
 function describeRun(minutes: number, { writer, observer }: Scene, faults: Faults, problems: string[]): Report {
   const reigns = [...observer.reigns].sort((a, b) => a.from - b.from);
   const failovers = reigns.filter(({ node }, position) => position > 0 && node !== reigns[position - 1]?.node).length;
-  const figures = {
-    minutes,
-    commits: writer.acknowledged.size,
-    failedInserts: writer.failed.size,
-    killedLeaders: faults.leaders,
-    killedPrimaries: faults.primaries,
-    failovers,
-    longestWriteGapMs: writer.longestGapMs,
-    observations: observer.answers,
-  };
   return {
     title: `Patroni with PostgreSQL, ${minutes.toFixed(1)} minutes`,
     rows: [
-      ["acknowledged commits", count(figures.commits)],
-      ["failed inserts", count(figures.failedInserts)],
-      ["killed leaders of Quorate", count(figures.killedLeaders)],
-      ["killed primaries", count(figures.killedPrimaries)],
+      ["acknowledged commits", count(writer.acknowledged.size)],
+      ["failed inserts", count(writer.failed.size)],
+      ["killed leaders of Quorate", count(faults.leaders)],
+      ["killed primaries", count(faults.primaries)],
       ["failovers", count(failovers)],
-      ["longest time without a commit", ms(figures.longestWriteGapMs)],
-      ["answers about who is primary", count(figures.observations)],
+      ["longest time without a commit", ms(writer.longestGapMs)],
+      ["answers about who is primary", count(observer.answers)],
     ],
     problems,
-    notes: [],
-    isFarFromRate: false,
-    figures,
   };
 }

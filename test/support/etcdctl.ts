@@ -6,9 +6,6 @@ import { until } from "./until.ts";
 /** Whether the original etcdctl is on PATH. */
 export const hasEtcdctl = spawnSync("etcdctl", ["version"], { stdio: "ignore" }).status === 0;
 
-/** Whether the original etcdutl is on PATH. It comes with etcdctl. */
-export const hasEtcdutl = spawnSync("etcdutl", ["version"], { stdio: "ignore" }).status === 0;
-
 const named = process.env["ETCD_BIN"] || "etcd";
 
 /** The version of the etcd for comparisons, which is ETCD_BIN or the one on PATH. */

@@ -1,4 +1,4 @@
-/** What the programs of the simulator, the chaos rounds, the oracle and the stress tests have in common. */
+/** What the programs of the simulator, the chaos rounds and the oracle have in common. */
 import { mkdtemp, rm } from "node:fs/promises";
 import { constants, tmpdir } from "node:os";
 import { join } from "node:path";

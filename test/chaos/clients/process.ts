@@ -1,7 +1,7 @@
 /** One process of clients. clients.ts starts it with its `Settings`. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { serve } from "../../stress/helper.ts";
+import { serve } from "../../support/helper.ts";
 import { now, recordEvent } from "../events.ts";
 import { JOURNAL, VOLLEY } from "../history.ts";
 import { Client } from "./client.ts";

@@ -2,28 +2,17 @@
 import { appendFileSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createSecureContext, type SecureContext } from "node:tls";
-import { becomes, now } from "../../stress/clock.ts";
 import { createAuthority } from "../../support/certificates.ts";
+import { now } from "../events.ts";
 import { MemberProcess } from "../member-process.ts";
 import type { Place } from "../network.ts";
 import { Gateway } from "./gateway.ts";
+import { insist } from "./patience.ts";
 
-export const PATIENCE_MS = 45_000;
 /** No member advertises this address. */
 export const BALANCER_HOST = "10.79.0.1";
 /** A member that keeps exiting must not take the CPU from the others. */
 const RESTART_MS = 2_000;
-
-/** Repeats a step of the harness until it succeeds. */
-export async function insist<Result>(attempt: () => Promise<Result>): Promise<Result> {
-  let last: PromiseSettledResult<Result> | undefined;
-  await becomes(async () => {
-    [last] = await Promise.allSettled([attempt()]);
-    return last.status === "fulfilled";
-  }, PATIENCE_MS);
-  if (last?.status === "fulfilled") return last.value;
-  throw last?.reason;
-}
 
 export class Cluster {
   readonly directory: string;

@@ -7,9 +7,10 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { MemberProcess } from "../member-process.ts";
 import type { Balancer } from "./balancer.ts";
-import { BALANCER_HOST, type Cluster, insist } from "./cluster.ts";
+import { BALANCER_HOST, type Cluster } from "./cluster.ts";
 import { OWN_CPU_SHARE } from "./cpu-shares.ts";
 import { Gateway } from "./gateway.ts";
+import { insist } from "./patience.ts";
 
 const serverOf = ({ place }: MemberProcess): string => `server ${place.host}:${place.clientPort};`;
 

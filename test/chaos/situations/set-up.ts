@@ -1,6 +1,5 @@
 /** Starts the members and the users of a run, and brings them to the state in which the fault strikes. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { becomes } from "../../stress/clock.ts";
 import { until } from "../../support/until.ts";
 import { now } from "../events.ts";
 import type { MemberProcess } from "../member-process.ts";
@@ -8,13 +7,14 @@ import { namespacePlaces, output, type Place } from "../network.ts";
 import { type Balancer, Service } from "./balancer.ts";
 import { type ClientKind, KINDS, ROUTES, type Route } from "./clients/client.ts";
 import { ClientProcess } from "./clients/client-process.ts";
-import { BALANCER_HOST, Cluster, insist, PATIENCE_MS } from "./cluster.ts";
+import { BALANCER_HOST, Cluster } from "./cluster.ts";
 import { countConnections } from "./connections.ts";
 import { OWN_CPU_SHARE } from "./cpu-shares.ts";
 import { FAULTS } from "./faults.ts";
 import { Gateway } from "./gateway.ts";
 import { goodCallsOf } from "./harms.ts";
 import { Nginx } from "./nginx.ts";
+import { becomes, insist, PATIENCE_MS } from "./patience.ts";
 import { addPeerLinks } from "./peer-links.ts";
 import type { RunSettings } from "./runs.ts";
 import { homeRoleOf, type Situation, victimRolesOf } from "./situation.ts";

@@ -5,8 +5,9 @@ import { put, txn } from "../../simulator/plain-requests.ts";
 import { now } from "../events.ts";
 import { type Call, KEYS } from "../history.ts";
 import type { MemberProcess } from "../member-process.ts";
-import { type Cluster, insist } from "./cluster.ts";
+import type { Cluster } from "./cluster.ts";
 import { type Gateway, pairOf } from "./gateway.ts";
+import { insist } from "./patience.ts";
 import { keyValueOf, type User } from "./user.ts";
 
 const WRITE_MS = 1_000;

@@ -45,12 +45,7 @@ export class Helper<D extends Desk> {
   readonly #open = new Map<number, { resolve: (value: unknown) => void; reject: (error: Error) => void }>();
   #asked = 0;
 
-  constructor(
-    file: string,
-    folder = join("test", "stress"),
-    words: readonly string[] = [],
-    nodeFlags: readonly string[] = [],
-  ) {
+  constructor(file: string, folder: string, words: readonly string[] = [], nodeFlags: readonly string[] = []) {
     this.#file = file;
     this.#child = fork(join(root, folder, file), words, { cwd: root, execArgv: [...nodeFlags, "--import", "tsx"] });
     this.#child.on("message", ({ id, result, error }: Answer) => {
