@@ -1,70 +1,73 @@
-/** The members of a round, with their settings and certificates. */
+/** The supervised members of a round or a situation, with their flags and certificates. */
 import { X509Certificate } from "node:crypto";
 import { mkdirSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { createSecureContext } from "node:tls";
 import { createAuthority } from "../support/certificates.ts";
-import { MemberProcess } from "./member-process.ts";
-import { loopbackPlaces, namespacePlaces, type Place } from "./network.ts";
+import type { Place } from "./network.ts";
 import { Operator } from "./operator.ts";
-import type { Plan, Settings } from "./plan.ts";
+import type { Program } from "./programs.ts";
+import { SupervisedMember, type Tls } from "./supervised-member.ts";
+
+export interface Layout {
+  readonly directory: string;
+  readonly program: Program;
+  readonly tls: Tls;
+  /** This many of the last members are replicas. */
+  readonly replicas: number;
+  /** All members get these flags. */
+  readonly flags: readonly string[];
+  /** The certificates of all members are also valid for these addresses. */
+  readonly sharedAddresses: readonly string[];
+}
 
 export class ChaosCluster {
-  readonly settings: Settings;
-  readonly members: readonly MemberProcess[];
+  readonly directory: string;
+  readonly members: readonly SupervisedMember[];
   /** The other members are replicas. */
-  readonly voters: readonly MemberProcess[];
-  /** It belongs to the cluster only during a membership change. Clients do not use it. */
-  readonly spare: MemberProcess;
+  readonly voters: readonly SupervisedMember[];
   readonly operator = new Operator();
-  readonly #plan: Plan;
+  readonly #layout: Layout;
   readonly #authority = createAuthority();
+  /** With this, a client accepts the members' certificates. */
+  readonly trust = createSecureContext({ ca: this.#authority.cert });
 
-  private constructor(settings: Settings, plan: Plan, places: readonly Place[]) {
-    this.settings = settings;
-    this.#plan = plan;
-    const { directory, program, released } = settings;
-    const first = (plan.startsReleased && released) || program;
-    const all = places.map(
-      (place, index) =>
-        new MemberProcess(`m${index + 1}`, place, directory, first, { peers: plan.hasPeerTls, clients: false }),
-    );
-    this.members = all.slice(0, -1);
-    this.voters = all.slice(0, plan.members);
-    this.spare = all.at(-1) as MemberProcess;
-    this.spare.program = program;
-    mkdirSync(join(directory, "data"));
-    writeFileSync(this.#authorityFile, this.#authority.cert);
+  /** Each member is down until its first `release`. */
+  constructor(layout: Layout, places: readonly Place[]) {
+    this.#layout = layout;
+    this.directory = layout.directory;
+    mkdirSync(join(this.directory, "data"));
+    writeFileSync(this.authorityFile, this.#authority.cert);
     writeFileSync(this.#tokenFile, "the-token-of-this-round", { mode: 0o600 });
-    if (plan.hasPeerTls) for (const member of all) this.issueCertificate(member);
+    this.members = places.map((place, index) => this.createMember(`m${index + 1}`, place, layout.program));
+    this.voters = this.members.slice(0, places.length - layout.replicas);
+    for (const member of this.members) member.flags = this.flagsOf(member, "new");
   }
 
-  static async start(settings: Settings, plan: Plan): Promise<ChaosCluster> {
-    const placesFor = settings.features.includes("namespaces") ? namespacePlaces : loopbackPlaces;
-    const cluster = new ChaosCluster(settings, plan, await placesFor(plan.members + settings.replicas + 1));
-    for (const member of cluster.members) {
-      member.flags = cluster.flagsOf(member, "new");
-      member.release();
-    }
-    return cluster;
+  /** The result has a certificate of this cluster, but is not one of `members`. */
+  createMember(name: string, place: Place, program: Program): SupervisedMember {
+    const { tls } = this.#layout;
+    const member = new SupervisedMember(name, place, this.directory, program, tls);
+    if (tls.peers || tls.clients) this.issueCertificate(member);
+    return member;
   }
 
   /** The member that was elected last. It may have lost the leadership since. */
-  get leader(): MemberProcess {
+  get leader(): SupervisedMember {
     return this.members.reduce((leader, member) => (member.ledTerm > leader.ledTerm ? member : leader));
   }
 
-  others(member: MemberProcess): MemberProcess[] {
+  others(member: SupervisedMember): SupervisedMember[] {
     return this.members.filter((other) => other !== member);
   }
 
-  flagsOf(member: MemberProcess, state: "new" | "existing"): string[] {
-    const pem = this.pemFileOf(member);
-    const tls = [`--peer-cert-file=${pem}`, `--peer-key-file=${pem}`, `--peer-trusted-ca-file=${this.#authorityFile}`];
-    return [...this.#membershipFlags(member, state), ...this.#plan.flags, ...(this.#plan.hasPeerTls ? tls : [])];
+  /** Without replicas, these are flags that etcd has too. */
+  flagsOf(member: SupervisedMember, state: "new" | "existing"): string[] {
+    return [...this.#membershipFlags(member, state), ...this.#layout.flags, ...this.#tlsFlags(member)];
   }
 
-  #membershipFlags(member: MemberProcess, state: "new" | "existing"): string[] {
-    if (this.settings.replicas > 0) {
+  #membershipFlags(member: SupervisedMember, state: "new" | "existing"): string[] {
+    if (this.#layout.replicas > 0) {
       return [
         `--join=${this.voters.map(({ peerUrl }) => peerUrl)}`,
         `--join-token-file=${this.#tokenFile}`,
@@ -78,25 +81,38 @@ export class ChaosCluster {
     ];
   }
 
+  #tlsFlags(member: SupervisedMember): string[] {
+    const { tls } = this.#layout;
+    const pem = this.pemFileOf(member);
+    const ofClients = [`--cert-file=${pem}`, `--key-file=${pem}`];
+    const ofPeers = [
+      `--peer-cert-file=${pem}`,
+      `--peer-key-file=${pem}`,
+      `--peer-trusted-ca-file=${this.authorityFile}`,
+    ];
+    return [...(tls.clients ? ofClients : []), ...(tls.peers ? ofPeers : [])];
+  }
+
   /** One file has the certificate and its key, so that both change at once. */
-  pemFileOf({ name }: MemberProcess): string {
-    return join(this.settings.directory, "data", `${name}.pem`);
+  pemFileOf({ name }: SupervisedMember): string {
+    return join(this.directory, "data", `${name}.pem`);
   }
 
   /** Returns the fingerprint of the new certificate. */
-  issueCertificate(member: MemberProcess): string {
-    const { cert, key } = this.#authority.issue(member.name, "both", 30, { names: [], addresses: [member.place.host] });
+  issueCertificate(member: SupervisedMember): string {
+    const addresses = [member.place.host, ...this.#layout.sharedAddresses];
+    const { cert, key } = this.#authority.issue(member.name, "both", 30, { names: [], addresses });
     const file = this.pemFileOf(member);
     writeFileSync(`${file}.new`, cert + key, { mode: 0o600 });
     renameSync(`${file}.new`, file);
     return new X509Certificate(cert).fingerprint256;
   }
 
-  get #tokenFile(): string {
-    return join(this.settings.directory, "data", "token");
+  get authorityFile(): string {
+    return join(this.directory, "data", "authority.pem");
   }
 
-  get #authorityFile(): string {
-    return join(this.settings.directory, "data", "authority.pem");
+  get #tokenFile(): string {
+    return join(this.directory, "data", "token");
   }
 }

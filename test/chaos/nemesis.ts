@@ -1,10 +1,8 @@
 /** Runs the steps of a plan, and records the faults that took effect. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { Random } from "../simulator/random.ts";
-import type { Clients } from "./clients.ts";
-import type { ChaosCluster } from "./cluster.ts";
 import { now, recordEvent } from "./events.ts";
-import type { Fault, Scene } from "./faults/fault.ts";
+import type { Fault, Scene, Stage } from "./faults/fault.ts";
 import { FAULTS } from "./faults/table.ts";
 import { retry } from "./operator.ts";
 import { GAP_MS, type Plan } from "./plan.ts";
@@ -18,8 +16,9 @@ const SERVICE_MS = 500;
 const EXCLUSIVE_SHARE = 0.85;
 
 /** Resolves when the time of the round is over and all faults are undone. */
-export async function runNemesis(cluster: ChaosCluster, clients: Clients, { steps }: Plan): Promise<void> {
-  const { directory, seed, seconds } = cluster.settings;
+export async function runNemesis(stage: Stage, { steps }: Plan): Promise<void> {
+  const { cluster } = stage;
+  const { directory, seed, seconds } = stage.settings;
   const startedAt = now();
   const calmAt = startedAt + seconds * 1_000;
   const wait = (ms: number): Promise<void> => sleep(Math.max(0, Math.min(ms, calmAt - now())));
@@ -36,7 +35,7 @@ export async function runNemesis(cluster: ChaosCluster, clients: Clients, { step
     const victim = random.chance(0.5) ? cluster.leader : anyone;
     const last = (): Promise<void> => wait(random.logReal(700, 7_000));
     try {
-      const effect = await fault.run({ cluster, clients, random, victim, wait, last, insist });
+      const effect = await fault.run({ ...stage, random, victim, wait, last, insist });
       if (effect === undefined) return;
       const members = effect.members.map((member) => member.name);
       recordEvent(directory, { kind: "fault", name, members, detail: effect.detail, from, until: now() });

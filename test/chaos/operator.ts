@@ -3,7 +3,7 @@ import { request } from "node:http";
 import { text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 import { now } from "./events.ts";
-import type { MemberProcess } from "./member-process.ts";
+import type { SupervisedMember } from "./supervised-member.ts";
 
 const TIMEOUT_MS = 3_000;
 
@@ -32,7 +32,7 @@ export class Operator {
   lastError = "";
 
   /** Returns undefined if the call has failed or its outcome is unknown, which is normal under faults. */
-  async call(member: MemberProcess, path: string, body: object = {}): Promise<Answer | undefined> {
+  async call(member: SupervisedMember, path: string, body: object = {}): Promise<Answer | undefined> {
     try {
       const login = this.root && (await post(member, "auth/authenticate", this.root));
       return await post(member, path, body, login?.token);
@@ -43,7 +43,7 @@ export class Operator {
   }
 
   /** A linearizable read. It succeeds only if the member is a voter or a replica that has caught up. */
-  async revisionAt(member: MemberProcess): Promise<number | undefined> {
+  async revisionAt(member: SupervisedMember): Promise<number | undefined> {
     const answer = await this.call(member, "kv/range", { key: btoa("nemesis") });
     return answer && Number(answer.header.revision);
   }
@@ -58,7 +58,7 @@ export async function retry<T>(ms: number, attempt: () => Promise<T | undefined>
   return undefined;
 }
 
-function post({ clientUrl }: MemberProcess, path: string, body: object, token?: string): Promise<Answer> {
+function post({ clientUrl }: SupervisedMember, path: string, body: object, token?: string): Promise<Answer> {
   return new Promise((resolve, reject) => {
     const headers = token === undefined ? {} : { authorization: token };
     const options = { method: "POST", agent: false, headers, signal: AbortSignal.timeout(TIMEOUT_MS) };

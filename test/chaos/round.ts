@@ -8,13 +8,30 @@ import { startClients } from "./clients.ts";
 import { ChaosCluster } from "./cluster.ts";
 import { now, type Round, recordEvent } from "./events.ts";
 import { RECOVERY_MS, runNemesis } from "./nemesis.ts";
+import { loopbackPlaces, namespacePlaces, type Place } from "./network.ts";
 import { retry } from "./operator.ts";
-import { planOf, type Settings } from "./plan.ts";
+import { type Plan, planOf, type Settings } from "./plan.ts";
 import { recordVotes } from "./votes.ts";
 
 const settings: Settings = JSON.parse(process.argv[2] ?? "");
 const { directory, seed } = settings;
 const hasNamespaces = settings.features.includes("namespaces");
+
+async function startCluster(plan: Plan) {
+  const { program, released, replicas } = settings;
+  const places = await (hasNamespaces ? namespacePlaces : loopbackPlaces)(plan.members + replicas + 1);
+  const layout = {
+    directory,
+    program: (plan.startsReleased && released) || program,
+    tls: { peers: plan.hasPeerTls, clients: false },
+    replicas,
+    flags: plan.flags,
+    sharedAddresses: [],
+  };
+  const cluster = new ChaosCluster(layout, places.slice(0, -1));
+  for (const member of cluster.members) member.release();
+  return { cluster, spare: cluster.createMember(`m${places.length}`, places.at(-1) as Place, program) };
+}
 
 /** Returns the revision of each member, or undefined for one that does not serve in time. */
 function revisionsOf({ members, operator }: ChaosCluster, ms: number): Promise<(number | undefined)[]> {
@@ -36,7 +53,7 @@ async function recordEnds(cluster: ChaosCluster): Promise<void> {
 async function runRound(): Promise<void> {
   const plan = planOf(settings);
   writeFileSync(join(directory, "plan.json"), JSON.stringify(plan, undefined, 2));
-  const cluster = await ChaosCluster.start(settings, plan);
+  const { cluster, spare } = await startCluster(plan);
   if ((await revisionsOf(cluster, RECOVERY_MS)).includes(undefined)) {
     throw new Error(`the cluster did not start: ${cluster.operator.lastError}`);
   }
@@ -44,7 +61,7 @@ async function runRound(): Promise<void> {
   const startedAt = now();
   const clients = await startClients({ directory, seed, endpoints, withUsers: plan.withUsers });
   cluster.operator.root = clients.root;
-  await runNemesis(cluster, clients, plan);
+  await runNemesis({ settings, cluster, spare, clients }, plan);
   const calmAt = now();
   const save = (): void => {
     const network = hasNamespaces ? "namespaces" : "loopback";

@@ -2,15 +2,15 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { existsSync } from "node:fs";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
-import { dirname, join } from "node:path";
+import { join } from "node:path";
+import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
-import { fileURLToPath } from "node:url";
 import type { ChannelCredentials } from "@grpc/grpc-js";
 import { rpcs } from "../../proto/generated/services.ts";
 import { ApiClient } from "./client.ts";
 import { freePorts } from "./ports.ts";
 
-export const root = join(dirname(fileURLToPath(import.meta.url)), "..", "..");
+export const root = join(import.meta.dirname, "..", "..");
 export const quorateScript = join(root, "bin", "quorate");
 /** The benchmarks name the single executable in QUORATE_BIN. */
 export const quorate = process.env["QUORATE_BIN"] || quorateScript;
@@ -28,6 +28,14 @@ export interface Exit {
   readonly signal: NodeJS.Signals | null;
 }
 
+/** A supervisor follows a process while it runs. */
+interface Supervisor {
+  /** Gets each line of the standard error. */
+  onLine(line: string): void;
+  /** With this function, the process gets Node's channel for messages. */
+  readonly onMessage: ((message: unknown) => void) | undefined;
+}
+
 /** One member as a process, as an operator would start it. */
 export class MemberProcess {
   readonly name: string;
@@ -37,7 +45,7 @@ export class MemberProcess {
   readonly flags: readonly string[];
   /** `quorate`, or etcd for comparisons. */
   readonly binary: string;
-  /** Added to the environment of this process. */
+  /** Added to the environment of this process. A supervised member gets only these variables. */
   readonly env: Readonly<Record<string, string>>;
   #child: ChildProcess | undefined;
   #log = "";
@@ -92,21 +100,24 @@ export class MemberProcess {
     return new MemberProcess(name, dataDir, clientPort, peerPort, [...flags, ...extraFlags], binary, env);
   }
 
-  start(): void {
+  start(supervisor?: Supervisor): void {
     if (this.running) throw new Error(`${this.name} runs already`);
     if (!existsSync(join(root, "dist", "program", "main.js"))) throw new Error("not built: run npm run build");
     this.#log = "";
     this.#asked = false;
     const inherited = Object.entries(process.env).filter(([name]) => !name.startsWith("ETCD"));
-    const env = { ...Object.fromEntries(inherited), ...this.env };
-    const child = spawn(this.binary, this.flags, { stdio: ["ignore", "pipe", "pipe"], env });
+    const env = supervisor ? this.env : { ...Object.fromEntries(inherited), ...this.env };
+    const channel = supervisor?.onMessage ? (["ipc"] as const) : [];
+    const child = spawn(this.binary, this.flags, { stdio: ["ignore", "pipe", "pipe", ...channel], env });
     this.#child = child;
     running.add(child);
     child.once("error", ({ message }) => (this.#log += `cannot run ${this.binary}: ${message}\n`));
     child.once("exit", () => running.delete(child));
     for (const stream of [child.stdout, child.stderr]) {
-      stream.setEncoding("utf8").on("data", (text: string) => (this.#log += text));
+      stream?.setEncoding("utf8").on("data", (text: string) => (this.#log += text));
     }
+    if (supervisor && child.stderr) createInterface(child.stderr).on("line", supervisor.onLine);
+    if (supervisor?.onMessage) child.on("message", supervisor.onMessage);
     // At "exit", the end of the log may still be in the pipes. They stay open if a wrapper has left a child behind.
     this.#exit = new Promise((resolve) => {
       child.once("close", (code, signal) => resolve({ code, signal }));
@@ -148,6 +159,11 @@ export class MemberProcess {
   signal(signal: NodeJS.Signals): void {
     this.#asked ||= signal !== "SIGSTOP" && signal !== "SIGCONT";
     this.#child?.kill(signal);
+  }
+
+  /** The message is lost if the process has no channel, or has just ended. */
+  send(message: object): void {
+    if (this.#child?.connected) this.#child.send(message, () => undefined);
   }
 
   async exited(): Promise<Exit> {

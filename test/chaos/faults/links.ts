@@ -1,8 +1,8 @@
 /** Faults that make the link of a member slow. */
 import { closeSync, constants, openSync, readSync, writeSync } from "node:fs";
 import { now } from "../events.ts";
-import type { MemberProcess } from "../member-process.ts";
 import { output } from "../network.ts";
+import type { SupervisedMember } from "../supervised-member.ts";
 import { effectOn, type Fault, type Faults } from "./fault.ts";
 
 /** From linux/if_tun.h. The flags ask for IP packets without a header. */
@@ -36,7 +36,11 @@ function readPacket(descriptor: number, space: Buffer): Buffer | undefined {
  * Routes what a member sends to its peers through this process, because many kernels have no netem. Each packet is sent
  * on once for each time that `delays` returns. Returns the number of packets.
  */
-async function detour({ place }: MemberProcess, delays: () => number[], during: () => Promise<void>): Promise<number> {
+async function detour(
+  { place }: SupervisedMember,
+  delays: () => number[],
+  during: () => Promise<void>,
+): Promise<number> {
   const table = 1_000 + ++tunnels;
   const name = `detour${table}`;
   const descriptor = await openTunnel(name);

@@ -4,15 +4,15 @@ import { join } from "node:path";
 import { connect } from "node:tls";
 import { LAST_RELEASE } from "../../support/released-version.ts";
 import { now } from "../events.ts";
-import type { MemberProcess } from "../member-process.ts";
 import { output } from "../network.ts";
 import { root } from "../programs.ts";
+import type { SupervisedMember } from "../supervised-member.ts";
 import { effectOn, type Faults } from "./fault.ts";
 
 const QUORATE = join(root, "bin/quorate");
 
 /** The fingerprint of the certificate at the peer port. Undefined if the member is not reachable. */
-function servedCertificate({ place }: MemberProcess, pem: Buffer): Promise<string | undefined> {
+function servedCertificate({ place }: SupervisedMember, pem: Buffer): Promise<string | undefined> {
   return new Promise((resolve) => {
     const socket = connect({ host: place.host, port: place.peerPort, cert: pem, key: pem, rejectUnauthorized: false });
     const end = (fingerprint?: string): void => {
@@ -37,7 +37,7 @@ export const maintenanceFaults: Faults = {
   },
   backup: {
     async run({ cluster, victim }) {
-      const file = join(cluster.settings.directory, "data", `backup-${now()}.db`);
+      const file = join(cluster.directory, "data", `backup-${now()}.db`);
       const { root: user } = cluster.operator;
       const flags = [`--endpoints=${victim.clientUrl}`, "--command-timeout=10s"];
       if (user) flags.push(`--user=${user.name}:${user.password}`);
@@ -71,8 +71,8 @@ export const maintenanceFaults: Faults = {
   },
   upgrade: {
     needs: ["git history", "--initial-cluster"],
-    async run({ cluster, random }) {
-      const { program } = cluster.settings;
+    async run({ cluster, random, settings }) {
+      const { program } = settings;
       const member = random.shuffled(cluster.members).find((member) => member.program !== program);
       if (member === undefined) return undefined;
       member.program = program;

@@ -1,13 +1,13 @@
 /** Membership changes. Any call can fail with an unknown outcome, so each step repeats until the list shows its result. */
 import { rmSync } from "node:fs";
-import type { MemberProcess } from "../member-process.ts";
 import type { ListedMember } from "../operator.ts";
+import type { SupervisedMember } from "../supervised-member.ts";
 import { effectOn, type Faults, type Scene } from "./fault.ts";
 
 /** `next` returns the call that is still needed, or undefined when the change is done. */
 async function change(
   { cluster, random, insist }: Scene,
-  member: MemberProcess,
+  member: SupervisedMember,
   verb: "add" | "promote" | "remove",
   next: (listed: ListedMember | undefined) => object | undefined,
 ): Promise<void> {
@@ -23,7 +23,7 @@ async function change(
 }
 
 /** Adds a member that is held down, and starts it without data. */
-async function join(scene: Scene, member: MemberProcess): Promise<void> {
+async function join(scene: Scene, member: SupervisedMember): Promise<void> {
   rmSync(member.dataDir, { recursive: true, force: true });
   await change(scene, member, "add", (listed) =>
     listed ? undefined : { peerURLs: [member.peerUrl], isLearner: true },
@@ -36,7 +36,7 @@ async function join(scene: Scene, member: MemberProcess): Promise<void> {
 }
 
 /** Leaves the member held down. */
-async function remove(scene: Scene, member: MemberProcess): Promise<void> {
+async function remove(scene: Scene, member: SupervisedMember): Promise<void> {
   member.isLeaving = true;
   await change(scene, member, "remove", (listed) => listed && { ID: listed.ID });
   await member.hold("SIGKILL");
@@ -48,7 +48,7 @@ export const membershipFaults: Faults = {
     needs: ["--initial-cluster"],
     isExclusive: true,
     async run(scene) {
-      const { spare } = scene.cluster;
+      const { spare } = scene;
       await join(scene, spare);
       await scene.last();
       await remove(scene, spare);

@@ -1,32 +1,34 @@
 /** Faults that drop or reject packets. Each has its own table of nftables in the router, with counters. */
-import type { MemberProcess } from "../member-process.ts";
+
 import { output } from "../network.ts";
+import type { SupervisedMember } from "../supervised-member.ts";
 import { effectOn, type Fault, type Faults, type Scene } from "./fault.ts";
 
 /** Packets between members pass `forward`. Those to clients pass `input`, and those from clients `output`. */
 export type Match = readonly [hook: "forward" | "input" | "output", condition: string];
 
 interface Filter {
-  readonly members: readonly MemberProcess[];
+  readonly members: readonly SupervisedMember[];
   readonly detail: string;
   readonly matches: readonly Match[];
   /** Default: drop. */
   readonly action?: string;
 }
 
-const hosts = (members: readonly MemberProcess[]): string => `{ ${members.map(({ place }) => place.host).join(", ")} }`;
-const names = (members: readonly MemberProcess[]): string => members.map(({ name }) => name).join(" ");
+const hosts = (members: readonly SupervisedMember[]): string =>
+  `{ ${members.map(({ place }) => place.host).join(", ")} }`;
+const names = (members: readonly SupervisedMember[]): string => members.map(({ name }) => name).join(" ");
 
-export function oneWay(from: readonly MemberProcess[], to: readonly MemberProcess[]): Match {
+export function oneWay(from: readonly SupervisedMember[], to: readonly SupervisedMember[]): Match {
   return ["forward", `ip saddr ${hosts(from)} ip daddr ${hosts(to)}`];
 }
 
-export function between(some: readonly MemberProcess[], others: readonly MemberProcess[]): Match[] {
+export function between(some: readonly SupervisedMember[], others: readonly SupervisedMember[]): Match[] {
   return [oneWay(some, others), oneWay(others, some)];
 }
 
-function peersOf({ cluster, victim }: Scene): Match[] {
-  return between([victim], [...cluster.others(victim), cluster.spare]);
+function peersOf({ cluster, spare, victim }: Scene): Match[] {
+  return between([victim], [...cluster.others(victim), spare]);
 }
 
 function clientsOf({ victim }: Scene): Match[] {

@@ -2,15 +2,15 @@
 import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { now } from "../events.ts";
-import type { MemberProcess } from "../member-process.ts";
 import { output } from "../network.ts";
+import type { SupervisedMember } from "../supervised-member.ts";
 import { type Effect, effectOn, type Faults, majorityOf, ordered, type Scene } from "./fault.ts";
 
 const DAY_MS = 86_400_000;
 
 async function restart(
   { random, wait }: Scene,
-  members: readonly MemberProcess[],
+  members: readonly SupervisedMember[],
   signal: "SIGKILL" | "SIGTERM" = "SIGKILL",
 ): Promise<Effect | undefined> {
   const wasRunning = await Promise.all(members.map((member) => member.hold(signal)));
@@ -19,7 +19,7 @@ async function restart(
   return effectOn(members.filter((_, index) => wasRunning[index]));
 }
 
-async function pause(member: MemberProcess, during: () => Promise<void>): Promise<boolean> {
+async function pause(member: SupervisedMember, during: () => Promise<void>): Promise<boolean> {
   const wasRunning = member.pause();
   await during();
   member.resume();
@@ -27,7 +27,7 @@ async function pause(member: MemberProcess, during: () => Promise<void>): Promis
 }
 
 /** Returns false if the process has ended. */
-async function limitFiles(member: MemberProcess, pid: number, limit: string): Promise<boolean> {
+async function limitFiles(member: SupervisedMember, pid: number, limit: string): Promise<boolean> {
   try {
     await output("prlimit", `--pid=${pid}`, `--nofile=${limit}:`);
     return true;

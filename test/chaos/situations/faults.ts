@@ -3,21 +3,24 @@ import { randomBytes } from "node:crypto";
 import { existsSync, readFileSync, renameSync, rmSync, statfsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import type { ChaosCluster } from "../cluster.ts";
 import { now } from "../events.ts";
 import { applyFilter, between, type Match, oneWay } from "../faults/partitions.ts";
 import { KEYS } from "../history.ts";
-import type { MemberProcess } from "../member-process.ts";
 import { output } from "../network.ts";
-import type { Cluster } from "./cluster.ts";
+import type { SupervisedMember } from "../supervised-member.ts";
 import { throttle } from "./peer-links.ts";
+import { awaitReady, gatewayOf } from "./probes.ts";
+import type { RunLog } from "./run-log.ts";
 
 export interface Scene {
-  readonly cluster: Cluster;
-  readonly victims: readonly MemberProcess[];
+  readonly cluster: ChaosCluster;
+  readonly log: RunLog;
+  readonly victims: readonly SupervisedMember[];
   /** The members without a fault, in the order of their roles. */
-  readonly others: readonly MemberProcess[];
+  readonly others: readonly SupervisedMember[];
   /** A member without a fault if there is one. */
-  readonly witness: MemberProcess;
+  readonly witness: SupervisedMember;
   readonly ms: number;
 }
 
@@ -33,16 +36,16 @@ const BURST = { writes: 16, randomBytes: 24_000 };
 const CPU = { stoppedMs: 270, runningMs: 30 };
 
 /** The fault has taken effect only if it has done so at every victim. */
-function atEach(strike: (victim: MemberProcess, scene: Scene) => Promise<boolean>): Fault["strike"] {
+function atEach(strike: (victim: SupervisedMember, scene: Scene) => Promise<boolean>): Fault["strike"] {
   return async (scene) => (await Promise.all(scene.victims.map((victim) => strike(victim, scene)))).every(Boolean);
 }
 
 /** The peers of a victim include the other victims. */
-function dropping(matchesOf: (victim: MemberProcess, peers: MemberProcess[], scene: Scene) => Match[]): Fault {
+function dropping(matchesOf: (victim: SupervisedMember, peers: SupervisedMember[], scene: Scene) => Match[]): Fault {
   return {
     needsPeers: true,
     async strike(scene) {
-      const peersOf = (victim: MemberProcess) => scene.cluster.members.filter((member) => member !== victim);
+      const peersOf = (victim: SupervisedMember) => scene.cluster.members.filter((member) => member !== victim);
       const matches = scene.victims.flatMap((victim) => matchesOf(victim, peersOf(victim), scene));
       return (await applyFilter({ matches }, () => sleep(scene.ms))) > 0;
     },
@@ -65,13 +68,13 @@ function slowLink(rate: string, meanwhile?: (scene: Scene) => void): Fault {
 }
 
 /** The writes are only load, so their failures are logged and are no harm. */
-function burst({ cluster, witness }: Scene): void {
-  const gateway = cluster.gatewayOf(witness);
+function burst({ cluster, log, witness }: Scene): void {
+  const gateway = gatewayOf(cluster, witness);
   for (let index = 0; index < BURST.writes; index++) {
     const value = randomBytes(BURST.randomBytes).toString("base64");
     gateway
       .call("kv/put", { key: btoa(`${KEYS.nemesis}burst/${index}`), value: btoa(value) })
-      .catch((error) => cluster.note(`a write of the burst has failed: ${error}`));
+      .catch((error) => log.note(`a write of the burst has failed: ${error}`));
   }
 }
 
@@ -81,19 +84,19 @@ function slowDisk(delayOf: (leftMs: number) => number): Fault {
     needs: "intercepted syncs",
     strike: atEach(async (victim, { cluster, ms }) => {
       const file = join(cluster.directory, `delay-${victim.pid}`);
-      const logged = cluster.logOf(victim).length;
+      const logged = victim.log.length;
       for (const end = now() + ms; now() < end; await sleep(100)) {
         writeFileSync(`${file}.new`, `${Math.ceil(delayOf(end - now()))}ms`);
         renameSync(`${file}.new`, file);
       }
       rmSync(file);
-      return cluster.logOf(victim).includes("nemesis: a sync is delayed", logged);
+      return victim.log.includes("nemesis: a sync is delayed", logged);
     }),
   };
 }
 
 /** Returns whether the kernel shows the process as stopped. */
-async function pause(victim: MemberProcess, ms: number): Promise<boolean> {
+async function pause(victim: SupervisedMember, ms: number): Promise<boolean> {
   victim.pause();
   await sleep(ms);
   const status = `/proc/${victim.pid}/status`;
@@ -102,7 +105,7 @@ async function pause(victim: MemberProcess, ms: number): Promise<boolean> {
   return isStopped;
 }
 
-async function keepDown(victim: MemberProcess, signal: "SIGKILL" | "SIGTERM", ms: number): Promise<boolean> {
+async function keepDown(victim: SupervisedMember, signal: "SIGKILL" | "SIGTERM", ms: number): Promise<boolean> {
   const wasRunning = await victim.hold(signal);
   await sleep(ms);
   victim.release();
@@ -130,7 +133,7 @@ const TABLE = {
       for (const victim of victims) {
         const turn = sleep(victim === victims.at(-1) ? 0 : RESTART_INTERVAL_MS);
         if (!(await keepDown(victim, "SIGTERM", ms))) return false;
-        await Promise.all([cluster.ready(victim), turn]);
+        await Promise.all([awaitReady(cluster, victim), turn]);
       }
       return true;
     },

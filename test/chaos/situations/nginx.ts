@@ -5,31 +5,31 @@
 import { spawn } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { MemberProcess } from "../member-process.ts";
-import type { Balancer } from "./balancer.ts";
-import { BALANCER_HOST, type Cluster } from "./cluster.ts";
+import type { ChaosCluster } from "../cluster.ts";
+import type { SupervisedMember } from "../supervised-member.ts";
+import { BALANCER_HOST, type Balancer } from "./balancer.ts";
 import { OWN_CPU_SHARE } from "./cpu-shares.ts";
 import { Gateway } from "./gateway.ts";
 import { insist } from "./patience.ts";
 
-const serverOf = ({ place }: MemberProcess): string => `server ${place.host}:${place.clientPort};`;
+const serverOf = ({ place }: SupervisedMember): string => `server ${place.host}:${place.clientPort};`;
 
 export class Nginx implements Balancer {
-  readonly #cluster: Cluster;
-  readonly #members: readonly MemberProcess[];
+  readonly #cluster: ChaosCluster;
+  readonly #members: readonly SupervisedMember[];
   /** nginx balances as soon as this file exists. A reload would close the clients' connections. */
   readonly #balancingFile: string;
   /** The run has a network of its own, so every port is free. */
   #nextPort = 3_000;
 
   /** `members` is in the order of the roles. */
-  constructor(cluster: Cluster, members: readonly MemberProcess[]) {
+  constructor(cluster: ChaosCluster, members: readonly SupervisedMember[]) {
     this.#cluster = cluster;
     this.#members = members;
     this.#balancingFile = join(cluster.directory, "data", "balancing");
   }
 
-  async open(home: MemberProcess): Promise<string> {
+  async open(home: SupervisedMember): Promise<string> {
     const { directory, trust } = this.#cluster;
     const port = this.#nextPort++;
     const folder = join(directory, "data", `nginx-${port}`);
@@ -49,7 +49,7 @@ export class Nginx implements Balancer {
     writeFileSync(this.#balancingFile, "");
   }
 
-  #settingsOf(home: MemberProcess, port: number): string {
+  #settingsOf(home: SupervisedMember, port: number): string {
     const temporary = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map((use) => `${use}_temp_path ${use};`);
     return `
       daemon off;

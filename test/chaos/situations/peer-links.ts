@@ -1,10 +1,11 @@
 /** A second link for each member, which carries only the packets of its peers. The clients keep the fast link. */
-import type { MemberProcess } from "../member-process.ts";
+
 import { output } from "../network.ts";
+import type { SupervisedMember } from "../supervised-member.ts";
 
-const linkOf = ({ name }: MemberProcess): string => `peers-${name}`;
+const linkOf = ({ name }: SupervisedMember): string => `peers-${name}`;
 
-export async function addPeerLinks(members: readonly MemberProcess[]): Promise<void> {
+export async function addPeerLinks(members: readonly SupervisedMember[]): Promise<void> {
   const script = members.flatMap((member, index) => {
     const { enter, host } = member.place;
     const [link, inside, router] = [linkOf(member), enter.join(" "), `10.78.${index}.1`];
@@ -26,7 +27,7 @@ export async function addPeerLinks(members: readonly MemberProcess[]): Promise<v
 
 /** Limits the victims' links in both directions. Returns whether a packet had to wait. */
 export async function throttle(
-  victims: readonly MemberProcess[],
+  victims: readonly SupervisedMember[],
   rate: string,
   during: () => Promise<void>,
 ): Promise<boolean> {

@@ -9,6 +9,7 @@ import { appendHistory } from "../history.ts";
 import { FAULTS } from "./faults.ts";
 import { goodCallsOf, type Harms, harmsOf, secondsOf, type Times } from "./harms.ts";
 import { becomes } from "./patience.ts";
+import { headerAt } from "./probes.ts";
 import type { RunResult, RunSettings } from "./runs.ts";
 import { type Stage, setUp } from "./set-up.ts";
 import { scheduleOf } from "./situation.ts";
@@ -28,21 +29,21 @@ const settings: RunSettings = JSON.parse(process.argv[2] ?? "");
 const { directory, situation, kinds } = settings;
 
 /** Returns whether a strike has taken effect. */
-async function strike({ cluster, scene }: Stage): Promise<boolean> {
+async function strike({ log, scene }: Stage): Promise<boolean> {
   const { count, faultMs, calmMs } = scheduleOf(situation);
   let hasEffect = false;
   for (let number = 0; number < count; number++) {
     if (number > 0) await sleep(calmMs);
-    cluster.note(`the fault ${situation.fault} begins`);
+    log.note(`the fault ${situation.fault} begins`);
     if (await FAULTS[situation.fault].strike({ ...scene, ms: faultMs })) hasEffect = true;
-    cluster.note("the fault ends");
+    log.note("the fault ends");
   }
   return hasEffect;
 }
 
 /** Waits for the users, and reports the watches that stay silent as lost. */
 async function awaitUsers({ cluster, users, watchers, witness, scene }: Stage, calmAt: number): Promise<void> {
-  const calmRevision = Number((await cluster.headerAt(scene.witness)).revision);
+  const calmRevision = Number((await headerAt(cluster, scene.witness)).revision);
   const isSilent = ({ changes, losses }: User): boolean =>
     !losses.has("busy watch") && (changes.at(-1)?.kv.modRevision ?? 0) <= calmRevision;
   const isServed = ({ calls }: User): boolean => goodCallsOf(calls, calmAt).length >= GOOD_CALLS;
@@ -94,11 +95,11 @@ function cpuSecondsByProgram(): Map<string, number> {
 }
 
 async function measure(stage: Stage): Promise<RunResult> {
-  const { cluster, users, watchers, witness } = stage;
+  const { log, users, watchers, witness } = stage;
   const stalls = monitorEventLoopDelay({ resolution: 100 });
   stalls.enable();
   const faultAt = now();
-  cluster.faultAt = faultAt;
+  log.faultAt = faultAt;
   const hasEffect = await strike(stage);
   const calmAt = now();
   await Promise.all([
@@ -108,7 +109,7 @@ async function measure(stage: Stage): Promise<RunResult> {
   ]);
   const times = { faultAt, calmAt, endAt: now() };
   const stallMs = stalls.max / 1e6;
-  cluster.note(`the observation ends. The longest pause of the harness was ${Math.round(stallMs)} ms`);
+  log.note(`the observation ends. The longest pause of the harness was ${Math.round(stallMs)} ms`);
   const connections = await stage.connections();
   await Promise.all([witness.stop(), ...users.map((user) => user.stop())]);
   writeFailures(users, times);
@@ -120,7 +121,7 @@ async function measure(stage: Stage): Promise<RunResult> {
   const problems = await problemsOf(stage);
   const cpu = [...cpuSecondsByProgram()].filter(([, seconds]) => seconds > 0);
   const total = sum(cpu.map(([, seconds]) => seconds)).toFixed(1);
-  cluster.note(`the run took ${process.uptime().toFixed(1)} s, and ${total} s of CPU: ${cpu.join("; ")}`);
+  log.note(`the run took ${process.uptime().toFixed(1)} s, and ${total} s of CPU: ${cpu.join("; ")}`);
   if (problems.length > 0) return { kind: "measured", harms, problems };
   if (!hasEffect) return { kind: "invalid", reason: "the fault has not taken effect" };
   if (stallMs > STALL_MS) return { kind: "invalid", reason: `the harness stalled for ${secondsOf(stallMs)} s` };

@@ -1,13 +1,14 @@
 /** Starts the members and the users of a run, and brings them to the state in which the fault strikes. */
+import { mkdirSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../../support/until.ts";
+import { ChaosCluster } from "../cluster.ts";
 import { now } from "../events.ts";
-import type { MemberProcess } from "../member-process.ts";
 import { namespacePlaces, output, type Place } from "../network.ts";
-import { type Balancer, Service } from "./balancer.ts";
+import type { SupervisedMember } from "../supervised-member.ts";
+import { BALANCER_HOST, type Balancer, Service } from "./balancer.ts";
 import { type ClientKind, KINDS, ROUTES, type Route } from "./clients/client.ts";
 import { ClientProcess } from "./clients/client-process.ts";
-import { BALANCER_HOST, Cluster } from "./cluster.ts";
 import { countConnections } from "./connections.ts";
 import { OWN_CPU_SHARE } from "./cpu-shares.ts";
 import { FAULTS } from "./faults.ts";
@@ -16,6 +17,8 @@ import { goodCallsOf } from "./harms.ts";
 import { Nginx } from "./nginx.ts";
 import { becomes, insist, PATIENCE_MS } from "./patience.ts";
 import { addPeerLinks } from "./peer-links.ts";
+import { awaitReady, currentLeader, gatewayOf, headerAt } from "./probes.ts";
+import { RunLog } from "./run-log.ts";
 import type { RunSettings } from "./runs.ts";
 import { homeRoleOf, type Situation, victimRolesOf } from "./situation.ts";
 import { CALL_MS, User } from "./user.ts";
@@ -23,29 +26,42 @@ import { Witness } from "./witness.ts";
 
 /** The checkers need this many calls to prove anything, even if no call succeeds later. */
 const CALLS_BEFORE = { ofEach: 4, ofAll: 130 };
+/** A member that keeps exiting must not take the CPU from the others. */
+const RESTART_MS = 2_000;
 
-async function startMembers(settings: RunSettings, places: readonly Place[]): Promise<Cluster> {
+/** The members have TLS and default settings, and only flags that etcd has too. */
+async function startMembers(settings: RunSettings, places: readonly Place[]): Promise<ChaosCluster> {
   const { directory, helpers, program, situation } = settings;
   const { needs } = FAULTS[situation.fault];
   const wrapper = needs === "intercepted syncs" ? [helpers.slowdisk, directory] : [];
-  const cluster = new Cluster(directory, [...OWN_CPU_SHARE, ...wrapper, program], places);
+  const layout = {
+    directory,
+    program: { command: [...OWN_CPU_SHARE, ...wrapper, program], isTestBuild: false, canHeal: false },
+    tls: { peers: true, clients: true },
+    replicas: 0,
+    flags: [],
+    sharedAddresses: [BALANCER_HOST],
+  };
+  const cluster = new ChaosCluster(layout, places);
   if (needs === "peer links") await addPeerLinks(cluster.members);
   for (const member of cluster.members) {
+    mkdirSync(member.dataDir, { mode: 0o700 });
     if (needs === "small disks")
       await output("mount", "-t", "tmpfs", "-o", "size=256m,mode=700", "disk", member.dataDir);
+    member.restartMs = RESTART_MS;
     member.release();
   }
   for (const member of cluster.members) {
-    await cluster.ready(member);
+    await awaitReady(cluster, member);
     // A new cluster first reports the version 3.0. If Patroni sees that, it keeps using paths that no longer exist.
-    const hasVersion = async () => /"etcdcluster":"3\.[1-9]/.test(await cluster.gatewayOf(member).page("/version"));
+    const hasVersion = async () => /"etcdcluster":"3\.[1-9]/.test(await gatewayOf(cluster, member).page("/version"));
     if (!(await becomes(hasVersion, PATIENCE_MS))) throw new Error(`${member.name} reports no version of the cluster`);
   }
   return cluster;
 }
 
 /** The newcomer stands for programs that start during the fault. Each of its reads opens a connection to the balancer. */
-function startNewcomer(cluster: Cluster, url: string): User {
+function startNewcomer(cluster: ChaosCluster, url: string): User {
   const newcomer = new User("newcomer/balancer", "the balancer", false);
   const call = async () => {
     const gateway = new Gateway(url, cluster.trust);
@@ -64,17 +80,17 @@ function routesOf(kind: ClientKind, { balancer }: Situation): readonly Route[] {
 /** `roles` has the leader first. */
 async function openUsers(
   { situation }: RunSettings,
-  cluster: Cluster,
-  roles: readonly MemberProcess[],
+  cluster: ChaosCluster,
+  roles: readonly SupervisedMember[],
   balancer: Balancer,
   processes: ReadonlyMap<ClientKind, ClientProcess>,
 ) {
-  const headers = await Promise.all(roles.map((member) => cluster.headerAt(member)));
+  const headers = await Promise.all(roles.map((member) => headerAt(cluster, member)));
   const opening = [...processes].flatMap(([kind, clients]) =>
     routesOf(kind, situation).map(async (route) => {
       const name = `${kind}/${route}`;
       const role = homeRoleOf(situation, name);
-      const home = roles[role] as MemberProcess;
+      const home = roles[role] as SupervisedMember;
       const user = new User(name, home.name, KINDS[kind].hasHistory);
       const address = route === "balancer" ? await balancer.open(home) : home.clientUrl;
       const settings = {
@@ -117,6 +133,7 @@ async function warmUp(witness: Witness, users: readonly User[]): Promise<void> {
 
 export async function setUp(settings: RunSettings) {
   const { situation, kinds, helpers } = settings;
+  const log = new RunLog(settings.directory);
   const startedAt = now();
   const places = await namespacePlaces(situation.members + kinds.length);
   const clientPlaces = places.splice(situation.members);
@@ -126,42 +143,41 @@ export async function setUp(settings: RunSettings) {
     kinds.map((kind, index) => [kind, new ClientProcess(helpers.clients, kind, (clientPlaces[index] as Place).enter)]),
   );
   const cluster = await startMembers(settings, places);
-  const leader = await insist(() => cluster.leader());
-  const roles = [leader, ...cluster.members.filter((member) => member !== leader)];
+  const leader = await insist(() => currentLeader(cluster));
+  const roles = [leader, ...cluster.others(leader)];
   const victims = roles.filter((_, role) => victimRolesOf(situation).includes(role));
   const others = roles.filter((member) => !victims.includes(member));
-  const witnessMember = (others.at(-1) ?? roles.at(-1)) as MemberProcess;
-  const balancer = situation.balancer === "nginx" ? new Nginx(cluster, roles) : new Service(cluster, roles);
-  cluster.note(`the members are ready after ${Math.round(now() - startedAt)} ms`);
+  const witnessMember = (others.at(-1) ?? roles.at(-1)) as SupervisedMember;
+  const balancer = situation.balancer === "nginx" ? new Nginx(cluster, roles) : new Service(cluster, roles, log);
+  log.note(`the members are ready after ${Math.round(now() - startedAt)} ms`);
 
   const opened = await openUsers(settings, cluster, roles, balancer, processes);
-  cluster.note(
-    `the clients are open. Their homes: ${opened.map(({ user }) => `${user.name} ${user.home}`).join(", ")}`,
-  );
+  log.note(`the clients are open. Their homes: ${opened.map(({ user }) => `${user.name} ${user.home}`).join(", ")}`);
   for (const [index, { user, client }] of opened.entries()) {
     user.start(client, index);
     await sleep(CALL_MS / opened.length);
   }
   const users = [...opened.map(({ user }) => user), startNewcomer(cluster, await balancer.open(leader))];
   const watchers = users.filter(({ hasHistory }) => hasHistory);
-  const witness = new Witness(cluster, witnessMember, watchers);
+  const witness = new Witness(cluster, witnessMember, watchers, log);
   await warmUp(witness, users);
 
   balancer.balance();
   const connections = await countConnections(clientPlaces.map(({ host }) => host));
-  if ((await cluster.leader()) !== leader) throw new Error("the leader has changed before the fault");
+  if ((await currentLeader(cluster)) !== leader) throw new Error("the leader has changed before the fault");
   for (const { name, losses } of users) {
     for (const [what, { reason }] of losses)
       throw new Error(`${name} has lost its ${what} before the fault: ${reason}`);
   }
-  cluster.note(`the leader is ${leader.name}, and the victims are ${victims.map(({ name }) => name).join(", ")}`);
+  log.note(`the leader is ${leader.name}, and the victims are ${victims.map(({ name }) => name).join(", ")}`);
   return {
     cluster,
+    log,
     users,
     watchers,
     witness,
     connections,
-    scene: { cluster, victims, others, witness: witnessMember },
+    scene: { cluster, log, victims, others, witness: witnessMember },
   };
 }
 

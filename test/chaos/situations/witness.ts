@@ -2,12 +2,14 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { KeyValue, Outcome } from "../../simulator/history.ts";
 import { put, txn } from "../../simulator/plain-requests.ts";
+import type { ChaosCluster } from "../cluster.ts";
 import { now } from "../events.ts";
 import { type Call, KEYS } from "../history.ts";
-import type { MemberProcess } from "../member-process.ts";
-import type { Cluster } from "./cluster.ts";
+import type { SupervisedMember } from "../supervised-member.ts";
 import { type Gateway, pairOf } from "./gateway.ts";
 import { insist } from "./patience.ts";
+import { gatewayOf, headerAt } from "./probes.ts";
+import type { RunLog } from "./run-log.ts";
 import { keyValueOf, type User } from "./user.ts";
 
 const WRITE_MS = 1_000;
@@ -22,19 +24,21 @@ export class Witness {
   readonly journal: KeyValue[] = [];
   /** When the key of the lease without renewals was first missing. */
   deadLeaseEndedAt: number | undefined;
-  readonly #cluster: Cluster;
-  readonly #member: MemberProcess;
+  readonly #cluster: ChaosCluster;
+  readonly #member: SupervisedMember;
   readonly #gateway: Gateway;
   readonly #users: readonly User[];
+  readonly #log: RunLog;
   readonly #begun: Promise<void>[] = [];
   #writer: NodeJS.Timeout | undefined;
 
   /** `users` are those with a history. */
-  constructor(cluster: Cluster, member: MemberProcess, users: readonly User[]) {
+  constructor(cluster: ChaosCluster, member: SupervisedMember, users: readonly User[], log: RunLog) {
     this.#cluster = cluster;
     this.#member = member;
-    this.#gateway = cluster.gatewayOf(member);
+    this.#gateway = gatewayOf(cluster, member);
     this.#users = users;
+    this.#log = log;
   }
 
   /** Writes all busy keys once a second, so that a watch has events even if the writes of its own user fail. */
@@ -60,7 +64,7 @@ export class Witness {
 
   /** Extends the journal to the current revision, and returns that revision. */
   async readJournal(): Promise<number> {
-    const revision = Number((await this.#cluster.headerAt(this.#member)).revision);
+    const revision = Number((await headerAt(this.#cluster, this.#member)).revision);
     const last = (): number => this.journal.at(-1)?.modRevision ?? 1;
     const busyKeys = new Set(this.#users.map(({ key }) => key));
     await insist(async () => {
@@ -107,7 +111,7 @@ export class Witness {
         if (kvs.length === 0 && !(await this.#gateway.call("kv/range", { key: DEAD_KEY })).kvs?.length)
           this.deadLeaseEndedAt = now();
       } catch (error) {
-        this.#cluster.note(`the harness cannot read the key of the dead lease: ${error}`);
+        this.#log.note(`the harness cannot read the key of the dead lease: ${error}`);
       }
     }
   }

@@ -1,8 +1,7 @@
-/** One member of a round, with a supervisor that starts it again. Several faults can act on it at the same time. */
-import { type ChildProcess, spawn } from "node:child_process";
-import { appendFileSync } from "node:fs";
+/** One member of a round or a situation, with a supervisor that starts it again. Several faults can act on it at the same time. */
+import { appendFileSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { createInterface } from "node:readline";
+import { MemberProcess } from "../support/cluster.ts";
 import { now, recordEvent } from "./events.ts";
 import { ORDERS, type Order } from "./inside/orders.ts";
 import type { Place } from "./network.ts";
@@ -11,15 +10,21 @@ import type { Program } from "./programs.ts";
 /** A member that keeps ending would fill the report. */
 const MOST_PROBLEMS = 3;
 
+/** Which ports of a member have TLS. */
+export interface Tls {
+  readonly peers: boolean;
+  readonly clients: boolean;
+}
+
 interface Life {
-  readonly child: ChildProcess;
+  readonly process: MemberProcess;
   readonly ended: Promise<void>;
   /** Until then, a fault explains the end of the process. */
   mayEndUntil: number;
   lastError: string;
 }
 
-export class MemberProcess {
+export class SupervisedMember {
   readonly name: string;
   readonly place: Place;
   readonly clientUrl: string;
@@ -45,13 +50,7 @@ export class MemberProcess {
   #pauses = 0;
   #problems = 0;
 
-  constructor(
-    name: string,
-    place: Place,
-    directory: string,
-    program: Program,
-    tls: { peers: boolean; clients: boolean },
-  ) {
+  constructor(name: string, place: Place, directory: string, program: Program, tls: Tls) {
     this.name = name;
     this.place = place;
     this.program = program;
@@ -62,14 +61,19 @@ export class MemberProcess {
   }
 
   get pid(): number | undefined {
-    return this.#life?.child.pid;
+    return this.#life?.process.pid;
+  }
+
+  /** The log of all its processes so far. */
+  get log(): string {
+    return readFileSync(this.#logFile, "utf8");
   }
 
   /** Ends the process, and keeps it down until `release`. Returns whether it was running. */
   async hold(signal: "SIGKILL" | "SIGTERM"): Promise<boolean> {
     this.#holds++;
     const life = this.#life;
-    life?.child.kill(signal);
+    life?.process.signal(signal);
     await life?.ended;
     return life !== undefined;
   }
@@ -82,11 +86,12 @@ export class MemberProcess {
   /** Stops the process until `resume`. Returns whether it was running. */
   pause(): boolean {
     this.#pauses++;
-    return this.#life?.child.kill("SIGSTOP") ?? false;
+    this.#life?.process.signal("SIGSTOP");
+    return this.#life?.process.running ?? false;
   }
 
   resume(): void {
-    if (--this.#pauses === 0) this.#life?.child.kill("SIGCONT");
+    if (--this.#pauses === 0) this.#life?.process.signal("SIGCONT");
   }
 
   /** The current process may end by itself within this time. */
@@ -112,8 +117,8 @@ export class MemberProcess {
   }
 
   #sendOrders(): void {
-    // Sending fails only if the process has just ended. The next one gets the orders at its start.
-    if (this.#life?.child.connected) this.#life.child.send(this.#currentOrders(), () => undefined);
+    // If the process has just ended, the next one gets the orders at its start.
+    this.#life?.process.send(this.#currentOrders());
   }
 
   #start(): void {
@@ -129,24 +134,23 @@ export class MemberProcess {
       `--initial-advertise-peer-urls=${this.peerUrl}`,
       ...this.flags,
     ];
-    const child = spawn(command, words, {
-      env: { PATH: process.env["PATH"], UV_THREADPOOL_SIZE: "16", [ORDERS]: JSON.stringify(this.#currentOrders()) },
-      stdio: ["ignore", "ignore", "pipe", this.program.isTestBuild ? "ipc" : "ignore"],
+    const orders = JSON.stringify(this.#currentOrders());
+    const env = { PATH: process.env["PATH"] ?? "", UV_THREADPOOL_SIZE: "16", [ORDERS]: orders };
+    const { clientPort, peerPort } = this.place;
+    const started = new MemberProcess(this.name, this.dataDir, clientPort, peerPort, words, command, env);
+    started.start({
+      onLine: (line) => this.#read(life, line),
+      onMessage: this.program.isTestBuild ? (id) => this.#onEffect(String(id)) : undefined,
     });
-    const ended = new Promise<void>((resolve) => {
-      child.once("close", (code, signal) => {
-        this.#ended(life, signal ?? `code ${code}`);
-        resolve();
-      });
-    });
-    const life: Life = { child, ended, mayEndUntil: 0, lastError: "" };
+    const ended = started.exited().then(({ code, signal }) => this.#ended(life, signal ?? `code ${code}`));
+    const life: Life = { process: started, ended, mayEndUntil: 0, lastError: "" };
     this.#life = life;
     this.#log(`nemesis: started at ${now().toFixed(0)}`);
-    child.on("message", (id) => {
-      const state = this.#orders.get(String(id));
-      if (state) state.hasEffect = true;
-    });
-    if (child.stderr) createInterface(child.stderr).on("line", (line) => this.#read(life, line));
+  }
+
+  #onEffect(orderId: string): void {
+    const state = this.#orders.get(orderId);
+    if (state) state.hasEffect = true;
   }
 
   #read(life: Life, line: string): void {
@@ -175,7 +179,11 @@ export class MemberProcess {
     setTimeout(() => this.#start(), this.restartMs);
   }
 
+  get #logFile(): string {
+    return join(this.#directory, `${this.name}.log`);
+  }
+
   #log(line: string): void {
-    appendFileSync(join(this.#directory, `${this.name}.log`), `${line}\n`);
+    appendFileSync(this.#logFile, `${line}\n`);
   }
 }
