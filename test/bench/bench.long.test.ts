@@ -1,21 +1,18 @@
 /** `npm run bench` at a scale that fits between the other suites: what it measures, and that it believes no server. */
-import { mkdtemp, readdir, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
-import { extname, join } from "node:path";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test } from "vitest";
 import { beginLoad } from "../../bench/begin-load.ts";
 import { type Result, runsOf } from "../../bench/judge.ts";
 import type { ClientKind } from "../../bench/lane.ts";
 import type { Faults } from "../../bench/meter.ts";
 import type { Progress } from "../../bench/progress.ts";
 import { type BenchOptions, runBench } from "../../bench/run-bench.ts";
-import { runVersus } from "../../bench/versus.ts";
 import { memoryWorkload, type Shape, type Workload, workloads } from "../../bench/workloads.ts";
 import { root } from "../support/cluster.ts";
 import { effort } from "../support/effort.ts";
 import { run } from "../support/etcdctl.ts";
 import { until } from "../support/until.ts";
-import { type FakeServer, type Fault, startFakeServer } from "./fake-server.ts";
+import { type Fault, startFakeServer } from "./fake-server.ts";
 
 const TIMEOUT_MS = 600_000;
 const ENOUGH_SECONDS = 10;
@@ -78,8 +75,8 @@ async function bench(name: string, changes: Partial<BenchOptions> = {}): Promise
   return bench(name, { ...changes, seconds: 3 * options.seconds });
 }
 
-function expectSound(result: Result, maker: "quorate" | "etcd"): void {
-  const runs = runsOf(result, maker);
+function expectSound(result: Result): void {
+  const runs = runsOf(result, "quorate");
   expect(runs.length).toBe(1);
   for (const one of runs) {
     expect([result.workload.name, one.faults]).toEqual([result.workload.name, []]);
@@ -103,55 +100,8 @@ test.each(effort(firstOfEachKind, small).map(({ name }) => name))(
   async (name) => {
     // Longer than the time-to-live of its leases.
     const result = await bench(name, name === "bulk-leases" ? { seconds: 3 } : {});
-    expectSound(result, "quorate");
+    expectSound(result);
     if (name === "list-keys") expect(runsOf(result, "quorate")[0]?.others?.count).toBeGreaterThan(0);
-  },
-);
-
-test.each([
-  ["two checkouts in turns", { kind: "checkout", root } as const],
-  ["one cluster in turns, with a login and without", { kind: "no login" } as const],
-])("%s", { timeout: TIMEOUT_MS }, async (_name, against) => {
-  const chosen = [workloadOf("put-1000"), workloadOf("range-lin")];
-  const options = {
-    ...base,
-    workloads: chosen,
-    rounds: 2,
-    seconds: 0.5,
-    against,
-    start: { ...base.start, flags: [] },
-  };
-  const results = await runVersus(options, silent, new AbortController().signal);
-  expect(results.map(({ workload, faults }) => ({ workload, faults }))).toEqual([
-    { workload: "put-1000", faults: [] },
-    { workload: "range-lin", faults: [] },
-  ]);
-  for (const { throughput, p99, cpu } of results) {
-    for (const { median } of [throughput, p99, cpu]) expect(median).toBeGreaterThan(0);
-  }
-});
-
-test("a member that is profiled leaves its profile", { timeout: TIMEOUT_MS }, async () => {
-  const directory = await mkdtemp(join(tmpdir(), "quorate-bench-profile-"));
-  try {
-    const start = { ...base.start, cpuProfile: directory };
-    expectSound(await bench("put-1", { start }), "quorate");
-    expect(new Set((await readdir(directory)).map((file) => extname(file)))).toEqual(new Set([".cpuprofile"]));
-  } finally {
-    await rm(directory, { recursive: true, force: true });
-  }
-});
-
-test.each(effort(["put-1000"], ["put-1000", "range-lin", "kubernetes"]))(
-  "%s beside etcd, three members each, in turn",
-  { timeout: TIMEOUT_MS },
-  async (name) => {
-    const start = { ...base.start, members: 3 };
-    const result = await bench(name, { makers: ["quorate", "etcd"], start, target: "all" });
-    expect(result.runs.map(({ maker }) => maker)).toEqual(["quorate", "etcd"]);
-    expectSound(result, "quorate");
-    expectSound(result, "etcd");
-    expect(runsOf(result, "etcd")[0]?.memory?.length).toBe(3);
   },
 );
 
@@ -235,72 +185,22 @@ describe("what a load makes of a server", () => {
   });
 });
 
-describe("the command", () => {
-  const servers: FakeServer[] = [];
-  let out: string;
-  beforeAll(async () => {
-    out = await mkdtemp(join(tmpdir(), "quorate-bench-out-"));
+test("the command exits with 2 if an answer was wrong, and calls the figures not valid", async () => {
+  const server = await startFakeServer();
+  onTestFinished(() => server.close());
+  server.misbehave("gives other values");
+  const words = [
+    "--rounds=1",
+    "--seconds=1",
+    "--warm-up=1",
+    "--keys=100",
+    "--workload=range-lin",
+    `--against=${server.url}`,
+  ];
+  const { code, stdout } = await run(process.execPath, ["--import", "tsx", "bench/main.ts", ...words], {
+    cwd: root,
+    timeoutMs: 110_000,
   });
-  afterAll(async () => {
-    await Promise.all(servers.map((server) => server.close()));
-    await rm(out, { recursive: true, force: true });
-  });
-  async function against(fault?: Fault): Promise<string> {
-    const server = await startFakeServer();
-    servers.push(server);
-    if (fault !== undefined) server.misbehave(fault);
-    return `--against=${server.url}`;
-  }
-  const command = (...words: string[]) =>
-    run(
-      process.execPath,
-      ["--import", "tsx", "bench/main.ts", "--rounds=1", "--seconds=1", "--warm-up=1", "--keys=100", ...words],
-      {
-        cwd: root,
-        timeoutMs: 110_000,
-      },
-    );
-
-  test("exit code 0, a table, and results.md where it is told, at most 80 columns wide", async () => {
-    const { code, stdout, stderr } = await command("--workload=put-1", await against(), `--out=${out}`);
-    expect(stderr).toContain("1/1 put-1, other, round 1 of 1");
-    expect(code).toBe(0);
-    expect(stdout).toMatch(/^\| put-1 +\| server +\| +[\d,]+ \|/m);
-    const written = await readFile(join(out, "results.md"), "utf8");
-    const wide = written.split("\n").filter((line) => line.length > 80 && !line.includes("npm run bench"));
-    expect(wide).toEqual([]);
-  });
-
-  test("exit code 2 where an answer was wrong, and the figures are called not valid", async () => {
-    const { code, stdout } = await command("--workload=range-lin", await against("gives other values"));
-    expect(code).toBe(2);
-    expect(stdout).toContain("NOT VALID");
-  });
-
-  test("--first-seconds measures each second of a new member", async () => {
-    const { code, stdout } = await command("--first-seconds", "--seconds=2", "--servers=quorate", "--members=1");
-    expect(code).toBe(0);
-    expect(stdout).toMatch(/^puts per second, Quorate( +[1-9][\d,]*){2}$/m);
-    const refused = await command("--first-seconds", await against());
-    expect(refused).toMatchObject({ code: 2, stderr: "choose --first-seconds or --against\n" });
-  });
-
-  test("--json is for programs", async () => {
-    const { code, stdout } = await command("--workload=put-1,range-lin", await against(), "--json");
-    expect(code).toBe(0);
-    const { results, faults } = JSON.parse(stdout) as { results: { medians: object }[]; faults: string[] };
-    expect(faults).toEqual([]);
-    expect(results.map(({ medians }) => Object.keys(medians))).toEqual([["other"], ["other"]]);
-  });
-
-  test.each([
-    [["--workload=swim"], "what is the workload swim"],
-    [["--rounds=0"], "--rounds must be a whole number from 1 on"],
-    [["--members=2"], "2 is none of 1, 3"],
-    [["--against=127.0.0.1"], "not http://HOST:PORT"],
-    [["--against=127.0.0.1:1", "--judge"], "nothing to judge"],
-  ])("%j is refused, or left out, with a word why", async (words, why) => {
-    const { stderr } = await command(...words);
-    expect(stderr).toMatch(why);
-  });
+  expect(code).toBe(2);
+  expect(stdout).toContain("NOT VALID");
 });

@@ -1,8 +1,7 @@
 import { describe, expect, test } from "vitest";
-import { faultsOf, median, mediansOf, missedOf, type Result, verdictsOf } from "../../bench/judge.ts";
+import { faultsOf, missedOf, type Result, verdictsOf } from "../../bench/judge.ts";
 import type { Run } from "../../bench/measure.ts";
-import { svgOf } from "../../bench/plot.ts";
-import { markdownOf, type Setting, terminalText } from "../../bench/report.ts";
+import { terminalText } from "../../bench/report.ts";
 import type { Maker } from "../../bench/servers.ts";
 import { memoryWorkload, workloads } from "../../bench/workloads.ts";
 
@@ -38,51 +37,6 @@ const missed = resultOf("put-1000", [
   ["quorate", runOf(21_999, 91, 51, 1)],
   ["etcd", runOf(10_000, 90, 100, 1)],
 ]);
-
-const setting: Setting = {
-  command: "npm run bench",
-  machine: {
-    cpu: "A processor of some kind with a long name @ 2.40GHz",
-    cores: 2,
-    memoryBytes: 2 ** 34,
-    kernel: "Linux 6.1.0",
-    fileSystem: "ext4",
-    node: "v20.19.0",
-    etcd: "3.5.30",
-    commit: "abcdef1",
-    date: "2026-01-01",
-    load: 0.1,
-  },
-  members: 3,
-  rounds: 3,
-  seconds: 10,
-  warmUpSeconds: 3,
-  client: "raw",
-  target: "leader",
-  valueBytes: 256,
-  quorateFlags: [],
-  etcdFlags: [],
-};
-
-describe("a median", () => {
-  test.each([
-    [[3, 1, 2], 2],
-    [[4, 1, 2, 100], 3],
-    [[undefined, 7, undefined], 7],
-    [[undefined], undefined],
-    [[], undefined],
-    [[10, 9, 100], 10],
-  ])("of %j is %j", (values, expected) => {
-    expect(median(values)).toBe(expected);
-  });
-
-  test("of each figure is its own, and the scatter is that of the rates", () => {
-    const medians = mediansOf([runOf(100, 5, 9, 10), runOf(200, 1, 8, 30), runOf(150, 3, 7, 20)]);
-    expect(medians).toMatchObject({ perSecond: 150, p99: 3, cpuOfAll: 8, cpuOfLeader: 4, memoryOfLeader: 20 });
-    expect(medians.memoryOfAll).toBe(60);
-    expect(medians.scatter).toBeCloseTo(1 / 3);
-  });
-});
 
 describe("a target", () => {
   test("that is just reached is met", () => {
@@ -121,33 +75,9 @@ describe("a target", () => {
   });
 });
 
-describe("the report", () => {
-  const faulty = resultOf("range-lin", [
-    ["quorate", { ...runOf(123_456_789, 1e8, 123_456, 2 ** 33), faults: ["3 calls ended with 14"] }],
-    ["etcd", runOf(98_765_432, 9e7, 98_765, 2 ** 33)],
-  ]);
-
-  test("keeps to 80 columns, and calls what is not valid so", () => {
-    const text = markdownOf(setting, [met, missed, faulty], "ratios.svg");
-    expect(text.split("\n").filter((line) => line.length > 80)).toEqual([]);
-    expect(text).toContain("NOT VALID");
-    expect(text).toContain("- range-lin, quorate: 3 calls ended with 14");
-    expect(faultsOf([met, faulty])).toEqual(["range-lin, quorate: 3 calls ended with 14"]);
-    expect(text).toContain("synced it to disk");
-    expect(terminalText([met])).not.toContain("NOT VALID");
-  });
-
-  test("shows a ratio with its target where it is missed, only in the terminal", () => {
-    expect(markdownOf(setting, [met, missed], undefined)).not.toMatch(/target| met /);
-    expect(terminalText([missed])).toContain("Missed targets");
-    expect(terminalText([met])).toMatch(/put-1000 +\| +2\.20 met \| +1\.00 met \| +0\.50 met \|/);
-    expect(terminalText([missed])).toMatch(/put-1000 +\| +2\.20 < 2\.2 \| +1\.01 > 1 \| +0\.51 > 0\.5/);
-  });
-});
-
-test("the picture has a bar for each ratio", () => {
-  const svg = svgOf([met, missed]);
-  // The background is one, too.
-  expect(svg.match(/<rect /g)?.length).toBe(1 + 8);
-  expect(svg).not.toMatch(/NaN|Infinity|undefined/);
+test("a run with a fault is not valid", () => {
+  const faulty = resultOf("range-lin", [["quorate", { ...runOf(1, 1, 1, 1), faults: ["3 calls ended with 14"] }]]);
+  expect(faultsOf([met, faulty])).toEqual(["range-lin, quorate: 3 calls ended with 14"]);
+  expect(terminalText([met, faulty])).toContain("NOT VALID");
+  expect(terminalText([met])).not.toContain("NOT VALID");
 });

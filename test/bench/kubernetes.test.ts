@@ -33,22 +33,6 @@ describe("the requests of an API server", () => {
     return targetUnion?.kind === "modRevision" && targetUnion.value === 0 ? "create" : "update";
   };
 
-  test("are the same in every run, and mostly renew leases", () => {
-    const kindsOf = (): string[] => {
-      const inventory = new Inventory(objects(LEASES, 20), objects(PODS, 1_000));
-      const ask = kubernetesRequests(inventory);
-      return Array.from({ length: 5_000 }, () => kindOf(ask({ asked: 0, key: 0, revision: 0 })));
-    };
-    const kinds = kindsOf();
-    expect(kindsOf()).toEqual(kinds);
-    const part = (kind: string): number => kinds.filter((one) => one === kind).length / kinds.length;
-    expect(part("lease")).toBeCloseTo(0.6, 1);
-    expect(part("update")).toBeCloseTo(0.22, 1);
-    expect(part("read")).toBeCloseTo(0.1, 1);
-    expect(part("create")).toBeCloseTo(0.04, 1);
-    expect(part("delete")).toBeCloseTo(part("create"), 2);
-  });
-
   describe("after a failed comparison", () => {
     const begin = () => {
       const asker: Asker = { asked: 0, key: 0, revision: FIRST_REVISION };

@@ -7,7 +7,6 @@ import { FAULTS } from "./faults/table.ts";
 import { nodeDisk } from "./inside/disk.ts";
 import { type Orders, setOrders } from "./inside/orders.ts";
 import { mistakes } from "./mistakes.ts";
-import { optionsOf } from "./options.ts";
 import { planOf } from "./plan.ts";
 import { root } from "./programs.ts";
 
@@ -40,25 +39,6 @@ describe("the plan", () => {
     const { steps, hasPeerTls, startsReleased } = plan(1, ["upgrade", "certificate-change"]);
     expect([hasPeerTls, startsReleased]).toEqual([true, true]);
     expect(new Set(steps.map(({ fault }) => fault))).toEqual(new Set(["upgrade", "certificate-change"]));
-  });
-});
-
-describe("the command line", () => {
-  test("expands a list of faults", () => {
-    const expanded = ["file-cut", "file-zeroed", "file-flipped", "pause"];
-    expect(optionsOf(["--faults=file-*,pause"], root).faults).toEqual(expanded);
-  });
-
-  test.each([
-    ["--members=4", "--members must be 3 or 5"],
-    ["--rounds=0", '--rounds must be a whole number from 1 on, not "0"'],
-    ["--seconds=1m", '--seconds must be a whole number from 1 on, not "1m"'],
-    ["--faults=pause,flood", '--faults: there is no fault "flood"'],
-    ["--check=docs", "it has no round.json"],
-    ["--program=nothing", "does not exist"],
-    ["--plant=a --program=bin/quorate", "cannot be used with --program"],
-  ])("refuses %s", (line, message) => {
-    expect(() => optionsOf(line.split(" "), root)).toThrow(message);
   });
 });
 

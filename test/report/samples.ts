@@ -1,6 +1,6 @@
 import type { Operation, Report } from "./model.ts";
 
-export const EMPTY: Report = {
+const EMPTY: Report = {
   title: "Run",
   facts: [],
   durationMs: 60_000,
