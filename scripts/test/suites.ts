@@ -38,7 +38,7 @@ export const SUITES: Readonly<Record<string, Suite>> = {
   tools: {
     tier: "ci",
     files: [
-      "{bench,chaos,embed,explore,oracle,patroni,scripts,stress}/*",
+      "{bench,chaos,embed,explore,oracle,patroni,scripts}/*",
       "simulator/*/*",
       // These are too slow for `npm test`, which has the rest of their folders.
       "tools/cli/{adopt,data-commands,channel,restore}",
@@ -79,7 +79,7 @@ export const SUITES: Readonly<Record<string, Suite>> = {
     cores: ALL_CORES,
   },
   explore: { tier: "all", command: "npm run explore -- --jobs CORES --seconds 3600", cores: 1 },
-  "long-browser": { tier: "all", files: ["{tools/console,report}/*.long"], tools: [...CLUSTER, "chromium"], cores: 1 },
+  "long-browser": { tier: "all", files: ["tools/console/*.long"], tools: [...CLUSTER, "chromium"], cores: 1 },
   long: {
     tier: "all",
     rest: "*.long",
@@ -182,7 +182,6 @@ export const SUITES: Readonly<Record<string, Suite>> = {
   oracle: { tier: "extra", command: "node scripts/test/oracle.mjs", cores: ALL_CORES },
   permissions: { tier: "extra", command: "node --import tsx test/server/state/auth/main.ts", cores: ALL_CORES },
   replace: { tier: "extra", command: "node scripts/test/replace.mjs", cores: ALL_CORES },
-  stress: { tier: "extra", command: "node scripts/test/stress.mjs", cores: ALL_CORES },
 };
 
 /**
@@ -190,7 +189,7 @@ export const SUITES: Readonly<Record<string, Suite>> = {
  * they replace modules, timers or globals, measure the heap, or rely on a hook that only a module's first importer gets.
  */
 export const ISOLATED = [
-  "{chaos,client,conformance,docker,e2e,embed,explore,release,scale,scripts,stress}/*",
+  "{chaos,client,conformance,docker,e2e,embed,explore,release,scale,scripts}/*",
   "{server/archive,tools/doctor}/*",
   "tools/cli/{audit,help,channel,program,restore}",
   "server/client-port/rpc/http2/unsent-queue",
