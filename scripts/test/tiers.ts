@@ -66,7 +66,8 @@ function stepsOfSuite(name: string, suite: Suite, files: string[], machine: numb
       file,
       tools: toolsOf(file, tools),
       cores: waiting.includes(file) ? 0.5 : cores,
-      command: [...VITEST, file],
+      // Otherwise vitest would prepare all projects of its configuration, which takes a quarter of its start.
+      command: [...VITEST, "--project=long", file],
     };
   });
 }

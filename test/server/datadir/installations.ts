@@ -1,4 +1,6 @@
 /** Every way to install a store beside or instead of a log of Quorate, with a fault at each disk operation. */
+import { createHash } from "node:crypto";
+import { posix } from "node:path";
 import { expect } from "vitest";
 import { createProgress } from "../../../src/platform/logging/progress.ts";
 import type { Config } from "../../../src/server/config/config.ts";
@@ -165,6 +167,18 @@ export async function faultsOf(origin: Machine, work: (machine: Machine) => Prom
   return [...found.values()];
 }
 
+/** A hash of all files and directories, also of empty ones. */
+async function fingerprintOf({ disk }: Machine): Promise<string> {
+  const [hash, files] = [createHash("sha1"), disk.paths()];
+  const paths = ["/"];
+  for (const path of paths) {
+    hash.update(`${path}\n`);
+    if (files.includes(path)) hash.update("file").update(disk.peek(path));
+    else for (const name of await disk.list(path)) paths.push(posix.join(path, name));
+  }
+  return hash.digest("hex");
+}
+
 export async function machineBefore({ former }: Installation, config: Config): Promise<Machine> {
   return former === "none" ? new Machine() : await formerMember(config);
 }
@@ -178,7 +192,12 @@ export async function checkFaults(
 ): Promise<void> {
   const { run, outcomes, former } = installation;
   const seen = new Set<string>();
+  const checked = new Set<string>();
   const check = async (machine: Machine, [version = CURRENT, ...later]: readonly Version[]): Promise<void> => {
+    // Many pairs of faults leave the same disk.
+    const situation = `${later.length} ${await fingerprintOf(machine)}`;
+    if (checked.has(situation)) return;
+    checked.add(situation);
     const outcome = await startOn(copyOf(machine), config, version);
     seen.add(outcome);
     const recover = (on: Machine) =>
