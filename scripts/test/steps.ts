@@ -14,7 +14,7 @@ export interface Step {
   readonly name: string;
   readonly file?: string;
   readonly tools?: readonly Tool[];
-  /** A step that asks for more cores than the machine has runs alone. */
+  /** A step that asks for all cores of the machine, or for more, runs alone. One that asks for none runs beside any others. */
   readonly cores: number;
   readonly command: readonly [string, ...string[]];
   readonly env?: Readonly<Record<string, string>>;
@@ -85,7 +85,7 @@ export async function runSteps(
   let free = machine;
   for (const [i, step] of steps.entries()) {
     const cores = Math.min(step.cores, machine);
-    while (free < cores) await Promise.race(running);
+    while (cores === machine ? running.size > 0 : free < cores) await Promise.race(running);
     if (await isInterrupted(interrupted)) break;
     free -= cores;
     const result = results[i] as Result;

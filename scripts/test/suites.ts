@@ -20,6 +20,8 @@ export interface Suite {
   readonly waiting?: readonly string[];
   /** Its files share one vitest, and use the Node at hand. Other suites outside of `npm test` use the Node that ships. */
   readonly isUnit?: boolean;
+  /** Its files only compute, and no result depends on a real clock. They get the time in which the following suites wait. */
+  readonly isBackground?: boolean;
   /** Its part of `npm run soak -- --minutes N`. */
   readonly share?: number;
 }
@@ -60,7 +62,12 @@ export const SUITES: Readonly<Record<string, Suite>> = {
     tools: [...CLUSTER, "chromium"],
     cores: 1,
   },
-  manual: { tier: "ci", files: ["manual/site.ci"], tools: ["chromium"], cores: 1 },
+  simulations: {
+    tier: "ci",
+    files: ["simulator/*.ci", "server/{datadir/files/install,lifecycle/all-situations}.ci"],
+    cores: 1,
+    isBackground: true,
+  },
   clusters: { tier: "ci", rest: "*.ci", tools: [...CLUSTER, "newer etcd", "helm"], cores: 1 },
   chaos: { tier: "ci", command: "npm run chaos -- --seed 1 --members 3 --seconds 45", tools: NETWORK, cores: 2 },
   shapes: { tier: "ci", command: "node scripts/test/scale.mjs --seed 7 --rounds 2 --percent 4 --patient", cores: 2 },
@@ -79,6 +86,7 @@ export const SUITES: Readonly<Record<string, Suite>> = {
     cores: ALL_CORES,
   },
   explore: { tier: "all", command: "npm run explore -- --jobs CORES --seconds 3600", cores: 1 },
+  manual: { tier: "all", files: ["manual/site.long"], tools: ["chromium"], cores: 1 },
   "long-browser": { tier: "all", files: ["tools/console/*.long"], tools: [...CLUSTER, "chromium"], cores: 1 },
   long: {
     tier: "all",

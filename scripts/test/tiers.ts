@@ -20,6 +20,10 @@ export class UsageError extends Error {}
 
 const SOAK_MINUTES = 60;
 const VITEST = ["node", "node_modules/vitest/vitest.mjs", "run"] as const;
+/** Without the flag, vitest would prepare all projects of its configuration, which takes a quarter of its start. */
+const LONG_VITEST = [...VITEST, "--project=long"] as const;
+/** On a busy core, such a process still gets enough time to stay within the timeouts of its tests. */
+const LOW_PRIORITY = ["nice", "-n", "10"] as const;
 export const BUILD: Step = {
   name: "build",
   command: ["node", "--input-type=module", "-e", 'import { build } from "./scripts/ensure.mjs"; build()'],
@@ -58,6 +62,9 @@ function stepsOfSuite(name: string, suite: Suite, files: string[], machine: numb
     return [{ name, tools, cores, command: [program, ...words] }];
   }
   if (suite.isUnit) return [{ name, cores: ALL_CORES, command: [...VITEST, ...files], env: workers(machine, cores) }];
+  if (suite.isBackground) {
+    return [{ name, cores: 0, command: [...LOW_PRIORITY, ...LONG_VITEST, ...files], env: workers(machine, cores) }];
+  }
   const waiting = matching(suite.waiting).filter((file) => files.includes(file));
   // Steps start in order, so those with half a core must be next to each other.
   return [...new Set([...waiting, ...files])].map((file) => {
@@ -66,8 +73,7 @@ function stepsOfSuite(name: string, suite: Suite, files: string[], machine: numb
       file,
       tools: toolsOf(file, tools),
       cores: waiting.includes(file) ? 0.5 : cores,
-      // Otherwise vitest would prepare all projects of its configuration, which takes a quarter of its start.
-      command: [...VITEST, "--project=long", file],
+      command: [...LONG_VITEST, file],
     };
   });
 }

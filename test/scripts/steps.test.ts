@@ -84,6 +84,25 @@ test("steps use all cores of the machine, and never more", async () => {
   }
 });
 
+test("a step without cores runs beside the others, and a step with all cores waits for it", async () => {
+  const root = mkdtempSync(join(tmpdir(), "quorate-steps-"));
+  onTestFinished(() => rmSync(root, { recursive: true }));
+  const step = (cores: number, script: string): Step => ({
+    name: script,
+    cores,
+    command: ["bash", "-c", `cd "$0" && ${script}`, root],
+  });
+  const awaiting = (file: string) =>
+    `for _ in $(seq 3000); do [ -e ${file} ] && break; sleep 0.02; done; [ -e ${file} ]`;
+  const { failed } = await report([
+    step(0, `${awaiting("second")} && sleep 0.5 && touch background`),
+    step(1, awaiting("second")),
+    step(1, "touch second"),
+    step(2, "[ -e background ]"),
+  ]);
+  expect(failed).toEqual([]);
+});
+
 test.runIf(process.platform === "linux")("the CPU time of a file includes that of its processes", async () => {
   const root = mkdtempSync(join(tmpdir(), "quorate-steps-"));
   onTestFinished(() => rmSync(root, { recursive: true }));

@@ -91,6 +91,13 @@ test("a single file runs as it does in its suite", async () => {
   expect(await steps("ci", file)).toEqual([whole[0], whole.find((step) => step.file === file)]);
 });
 
+test("simulations run beside the real clusters with a low priority, and no test of theirs has a shorter timeout", async () => {
+  const all = await steps("ci");
+  const at = all.findIndex(({ name }) => name === "simulations");
+  expect([all[at]?.cores, all[at]?.command[0], all[at + 1]?.name]).toEqual([0, "nice", "clusters"]);
+  expect(filesOf("simulations").filter((file) => /\btimeout: \d/.test(readFileSync(file, "utf8")))).toEqual([]);
+});
+
 test("soak divides its minutes among the fresh seeds", async () => {
   const words = (await steps("soak", "--minutes", "20")).flatMap(({ command }) => command);
   const minutes = words.filter((_, i) => words[i - 1] === "--minutes");

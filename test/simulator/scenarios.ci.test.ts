@@ -25,7 +25,7 @@ test.each([
   ["lasting faults", withLastingFaults, EXPECTED_OF_LASTING_FAULTS],
   ["rare requests", withRareRequests, EXPECTED_OF_RARE_REQUESTS],
   ["priorities and replicas", withRoles, EXPECTED_OF_ROLES],
-])("seeds with %s pass, and reach each of their checks", { timeout: 400_000 }, async (_name, direct, expected) => {
+])("seeds with %s pass, and reach each of their checks", async (_name, direct, expected) => {
   let missing = Object.keys(expected);
   for (let seed = 1; seed <= 20 && missing.length > 0; seed++) {
     const { checked } = await runPassing(direct(drawPlan(`${seed}`)));
@@ -34,7 +34,7 @@ test.each([
   expect(missing).toEqual([]);
 });
 
-test("entries that are applied in slices survive every kind of interruption", { timeout: 400_000 }, async () => {
+test("entries that are applied in slices survive every kind of interruption", async () => {
   let missing = [...INTERRUPTIONS];
   for (let seed = 5; seed <= 40 && missing.length > 0; seed++) {
     const { checked } = await runPassing(interruptedEntries({ ...drawPlan(`${seed}`), archive: undefined }));

@@ -71,6 +71,8 @@ function installPackages(directory: string): void {
 /** Runs the release's own build without the check and the declarations of types, which take most of the time and which no test reads. */
 function build(directory: string): void {
   const script: string = JSON.parse(readFileSync(join(directory, "package.json"), "utf8")).scripts.build;
-  const unchecked = script.replace(/^tsc /, "node_modules/.bin/tsc --noCheck --singleThreaded ").replace(" --types", "");
+  const unchecked = script
+    .replace(/^tsc /, "node_modules/.bin/tsc --noCheck --singleThreaded ")
+    .replace(" --types", "");
   execFileSync("sh", ["-c", unchecked], { cwd: directory, stdio: "inherit" });
 }

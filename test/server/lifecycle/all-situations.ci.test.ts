@@ -186,7 +186,7 @@ function decideAll(own: number, space: Space) {
   return { count, kinds };
 }
 
-test("every decision with replicas keeps the invariants", { timeout: 300_000 }, () => {
+test("every decision with replicas keeps the invariants", () => {
   const { count, kinds } = decideAll(1, {
     peersAt: sitePeersAt,
     settingsOf: replicaSettingsOf,
@@ -198,7 +198,7 @@ test("every decision with replicas keeps the invariants", { timeout: 300_000 }, 
   );
 });
 
-test.for(INITIAL_MEMBERS)("every decision of initial member %i keeps the invariants", { timeout: 300_000 }, (own) => {
+test.for(INITIAL_MEMBERS)("every decision of initial member %i keeps the invariants", (own) => {
   const { count, kinds } = decideAll(own, { peersAt, settingsOf, disksOf });
   expect(count).toBe(245_872);
   const expected = "adopt apply bootstrap distrust enter fetch readArchive refuse restore run setAside wait".split(" ");

@@ -20,7 +20,7 @@ import {
 const ETCD = { joins: false };
 const STALE_SURVIVOR = disasterOf({ m1: "damaged log", m2: "damaged log", m3: "stale" }, { protection: "early" });
 
-test("drawn disasters pass, and a second run is the same", { timeout: 200_000 }, async () => {
+test("drawn disasters pass, and a second run is the same", async () => {
   for (let seed = 1; seed <= 12; seed++) passing(await simulator.runDisaster(`${seed}`));
   const run = async () => (await simulator.runDisaster("9", {}, drawDisaster("9"))).traceHash;
   expect(await run()).toBe(await run());
@@ -126,7 +126,7 @@ test.each<Mistake & { disaster: Disaster; checker: string }>([
     disaster: disasterOf({ m1: "empty", m2: "empty", m3: "empty" }, { ...ETCD, archives: true, thinkMs: 8_000 }),
     checker: "revisions",
   },
-])("the verdict fails if $name", { timeout: 100_000 }, async (mistake) => {
+])("the verdict fails if $name", async (mistake) => {
   const planted: typeof simulator = await withFolder(async (folder) => {
     await bundle("test/simulator/exports.ts", mistake, join(folder, "planted.cjs"));
     return createRequire(import.meta.url)(join(folder, "planted.cjs"));

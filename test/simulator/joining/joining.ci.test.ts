@@ -16,7 +16,7 @@ test.each(SIZES)("$members members with $founders initial members survive five e
   expect(checked["acknowledged writes found"]).toBeGreaterThan(1_000);
 });
 
-test("seeds with an archive pass, and most restores succeed", { timeout: 400_000 }, async () => {
+test("seeds with an archive pass, and most restores succeed", async () => {
   let compared = 0;
   let refused = 0;
   for (const seed of ["1", "2", "3", "4"]) {

@@ -9,9 +9,7 @@ import { bundleReleased } from "./bundle.ts";
 /** In the last one, a client asks for a lease with less than the minimum time-to-live. */
 const SEEDS = ["released 1", "released 2", "released 3", "released 4", "released 5", "released 6", "267790374312"];
 
-test("members of the last release work next to current ones under simulated faults, and are upgraded", {
-  timeout: 400_000,
-}, async () => {
+test("members of the last release work next to current ones under simulated faults, and are upgraded", async () => {
   const released: ReleasedProgram = await withFolder(async (folder) =>
     createRequire(import.meta.url)(await bundleReleased(folder)),
   );

@@ -59,7 +59,7 @@ test.each<Mistake & { plan: VolumePlan; message: string }>([
     plan: ONE_TIGHT,
     message: "the history was compacted",
   },
-])("the check fails if $name", { timeout: 100_000 }, async (mistake) => {
+])("the check fails if $name", async (mistake) => {
   const planted: typeof simulator = await withFolder(async (folder) => {
     await bundle("test/simulator/exports.ts", mistake, join(folder, "planted.cjs"));
     return createRequire(import.meta.url)(join(folder, "planted.cjs"));
