@@ -1,6 +1,7 @@
 import { constants, createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import type { SecureContextOptions } from "node:tls";
+import { messageOf } from "../../../storage/is-error.ts";
 import type { Logger } from "../logging/log.ts";
 import { type Expiry, endOfAuthorities, endOfChain } from "./expiry.ts";
 import { type IsRevoked, revocationsIn } from "./revocation-list.ts";
@@ -63,7 +64,7 @@ export class TlsFiles {
       try {
         this.#update(part);
       } catch (thrown) {
-        const error = textOf(thrown);
+        const error = messageOf(thrown);
         if (error !== part.failure) {
           const { endpoint } = this.config;
           this.#logger.warn({ error }, `${endpoint} TLS files cannot be used; the previous files stay in use`);
@@ -114,7 +115,7 @@ function readNamed({ flag, path }: NamedFile): Buffer {
   try {
     return readFileSync(path);
   } catch (thrown) {
-    throw new Error(`cannot read --${flag} ${path}: ${textOf(thrown)}: name a PEM file that this member may read`);
+    throw new Error(`cannot read --${flag} ${path}: ${messageOf(thrown)}: name a PEM file that this member may read`);
   }
 }
 
@@ -190,7 +191,7 @@ function contextOf(
     return new TlsContext(options, ca, revoked);
   } catch (thrown) {
     const files = cert === undefined ? "these files" : `--${cert.flag} ${cert.path} and its key`;
-    throw new Error(`cannot use TLS with ${files}: ${textOf(thrown)}`);
+    throw new Error(`cannot use TLS with ${files}: ${messageOf(thrown)}`);
   }
 }
 
@@ -207,7 +208,7 @@ function checkPair(
   try {
     key = createPrivateKey(pem);
   } catch (thrown) {
-    throw new Error(`${keyName} must hold a private key in PEM, without a pass phrase: ${textOf(thrown)}`);
+    throw new Error(`${keyName} must hold a private key in PEM, without a pass phrase: ${messageOf(thrown)}`);
   }
   if (leaf?.checkPrivateKey(key) !== true) {
     const certName = `--${certFile.flag} ${certFile.path}`;
@@ -229,7 +230,7 @@ function certificatesIn({ flag, path }: NamedFile, pem: Buffer): X509Certificate
     try {
       return new X509Certificate(block);
     } catch (thrown) {
-      throw new Error(`--${flag} ${path}: its certificate number ${i + 1} is damaged: ${textOf(thrown)}`);
+      throw new Error(`--${flag} ${path}: its certificate number ${i + 1} is damaged: ${messageOf(thrown)}`);
     }
   });
 }
@@ -239,10 +240,6 @@ function revokedIn(file: NamedFile | undefined, list: Buffer | undefined): IsRev
   try {
     return revocationsIn(list);
   } catch (thrown) {
-    throw new Error(`--${file.flag} ${file.path} is no certificate revocation list: ${textOf(thrown)}`);
+    throw new Error(`--${file.flag} ${file.path} is no certificate revocation list: ${messageOf(thrown)}`);
   }
-}
-
-function textOf(thrown: unknown): string {
-  return thrown instanceof Error ? thrown.message : String(thrown);
 }

@@ -1,6 +1,8 @@
+import { wrap } from "../../platform/text.ts";
 import { flags } from "./flags.ts";
 
 const USAGE_WIDTH = 80;
+const INDENT = " ".repeat(8);
 
 export function usage(): string {
   const lines = [
@@ -27,12 +29,5 @@ export function usage(): string {
 }
 
 function wrapped(text: string): string[] {
-  const indent = " ".repeat(8);
-  const lines: string[] = [];
-  for (const word of text.split(" ")) {
-    const last = lines.at(-1);
-    if (last === undefined || last.length + 1 + word.length > USAGE_WIDTH) lines.push(indent + word);
-    else lines[lines.length - 1] = `${last} ${word}`;
-  }
-  return lines;
+  return wrap(text, USAGE_WIDTH - INDENT.length).map((line) => INDENT + line);
 }

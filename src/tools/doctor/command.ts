@@ -1,4 +1,5 @@
 import { styleText } from "node:util";
+import { wrap } from "../../platform/text.ts";
 import type { Instruction } from "../../server/recovery/next-step.ts";
 import type { Action } from "../cli/connection/on-cluster.ts";
 import { badArguments, CommandFailure, Exit } from "../cli/failure.ts";
@@ -68,8 +69,7 @@ function stepLines(label: string, instruction: Instruction): string[] {
 
 function labeled(label: string, text: string): string[] {
   const width = Math.max(40, Math.min(process.stdout.columns || 120, 120) - LABEL_WIDTH);
-  const lines = text.match(new RegExp(`\\S.{0,${width - 1}}(?= |$)|\\S+`, "g")) ?? [];
-  return lines.map((line, at) => `${(at === 0 ? label : "").padEnd(LABEL_WIDTH)}${line}`);
+  return wrap(text, width).map((line, at) => `${(at === 0 ? label : "").padEnd(LABEL_WIDTH)}${line}`);
 }
 
 function stateText(member: MemberHealth): string {

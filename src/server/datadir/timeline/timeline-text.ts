@@ -1,5 +1,6 @@
 /** What the log, `doctor` and `inspect` say about timelines. */
 import type { Mvcc } from "../../../../storage/mvcc/mvcc.ts";
+import { counted } from "../../../platform/text.ts";
 
 export const TIMELINE_ADVICE =
   "Choose one timeline. Run `quorate doctor` with the endpoints of all members: it compares their data, and names the step.";
@@ -21,6 +22,6 @@ export function clientKeyCount(mvcc: Mvcc): number {
 /** Such as "timeline 0123456789abcdef (founded 2026-01-31T12:00:00Z) with 3 keys at revision 7". */
 export function timelineText({ history, revision, keys }: TimelineContent): string {
   const name = history ? `timeline ${history.id} (${history.origin} ${history.since})` : "a timeline without an id";
-  const content = keys === undefined ? "" : ` with ${keys} ${keys === 1 ? "key" : "keys"}`;
+  const content = keys === undefined ? "" : ` with ${counted(keys, "key")}`;
   return `${name}${content}${revision === undefined ? "" : ` at revision ${revision}`}`;
 }

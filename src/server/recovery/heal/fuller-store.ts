@@ -3,6 +3,7 @@ import type { RowSource, Rows } from "../../../../storage/backend.ts";
 import { decodeRow } from "../../../../storage/mvcc/stored-pair.ts";
 import { countKeys } from "../../../../storage/mvcc-walk.ts";
 import { mainOf, successor } from "../../../../storage/schema.ts";
+import { counted } from "../../../platform/text.ts";
 
 export type StoreContent = Awaited<ReturnType<typeof contentOf>>;
 
@@ -59,5 +60,5 @@ async function compareTimeline([place, row]: Rows[number], other: StoreContent, 
 }
 
 function describe({ keys, revision, index }: StoreContent): string {
-  return `${keys} ${keys === 1 ? "key" : "keys"} and revision ${revision} at entry ${index}`;
+  return `${counted(keys, "key")} and revision ${revision} at entry ${index}`;
 }

@@ -28,6 +28,7 @@ import {
 import { createWal } from "../../../../storage/wal/wal-log.ts";
 import { clusterIdOf, hexId } from "../../../api/ids.ts";
 import type { Progress } from "../../../platform/logging/progress.ts";
+import { counted } from "../../../platform/text.ts";
 import { timelineIdOf } from "../../archive/objects.ts";
 import type { Config } from "../../config/config.ts";
 import { ensurePlaceholder } from "../../datadir/etcd/placeholder.ts";
@@ -259,13 +260,12 @@ async function lastRevision(snapshot: BackendSnapshot): Promise<number> {
 /** Returns a line that describes the new member, followed by warnings. */
 export function resultOf(made: Made, config: Config): string[] {
   const { memberId, clusterId, members, revision, keys, leases, alarms, isAuthEnabled } = made;
-  const count = (n: number, what: string): string => `${n} ${what}${n === 1 ? "" : "s"}`;
   const lines = [
-    `${config.dataDir}: revision ${revision}, ${count(keys, "key")}, ${count(leases, "lease")}; ` +
+    `${config.dataDir}: revision ${revision}, ${counted(keys, "key")}, ${counted(leases, "lease")}; ` +
       `member ${hexId(memberId)} (${config.name}) of ${members} in cluster ${hexId(clusterId)}`,
   ];
   const advice = "etcdctl alarm disarm clears alarms. By default, members that have room clear an old member's NOSPACE";
-  if (alarms > 0) lines.push(`warning: ${count(alarms, "alarm")} restored, which may prevent writes: ${advice}`);
+  if (alarms > 0) lines.push(`warning: ${counted(alarms, "alarm")} restored, which may prevent writes: ${advice}`);
   if (isAuthEnabled) {
     lines.push("authentication is enabled: clients need the users and passwords of the old cluster");
   }

@@ -1,5 +1,6 @@
 /** Says what a restore of a damaged data directory loses. Pure. */
 import type { RevisionRange } from "../../../../storage/store/remains/holes.ts";
+import { counted } from "../../../platform/text.ts";
 import { type KeyList, type Mended, NEW_LEASE_SECONDS } from "./mend.ts";
 import { hasLaterRows, type Remains } from "./remains.ts";
 import type { Salvaged } from "./salvage.ts";
@@ -139,5 +140,3 @@ function rangesText(ranges: readonly RevisionRange[]): string {
   const joined = rest[0] === undefined ? [] : [{ from: rest[0].from, to: rest.at(-1)?.to ?? rest[0].to }];
   return [...ranges.slice(0, SHOWN_RANGES), ...joined].map(textOf).join(", ");
 }
-
-const counted = (count: number, one: string, several = `${one}s`): string => `${count} ${count === 1 ? one : several}`;

@@ -1,3 +1,4 @@
+import { counted } from "../../../platform/text.ts";
 import { type Catalog, endsBefore, type PointInTime, pointText, readCatalogs } from "../../archive/catalog.ts";
 import { endOfTimeline, highestRevision, isLost, readRegister } from "../../archive/lineage.ts";
 import { byAnyRoute, type ReplayDeps, type Replayed, replay } from "../../archive/replay.ts";
@@ -55,6 +56,6 @@ export function replayedText({ history, last }: Catalog, replayed: Replayed): st
   const isNewest = machine.appliedIndex === last.index;
   return (
     `timeline ${history}, ${pointText({ revision: machine.mvcc.currentRevision, time })}` +
-    `${isNewest ? ", its newest state" : ""}: a base and ${entries} ${entries === 1 ? "entry" : "entries"}, ${checkedEntries} of them compared with the cluster's hashes`
+    `${isNewest ? ", its newest state" : ""}: a base and ${counted(entries, "entry", "entries")}, ${checkedEntries} of them compared with the cluster's hashes`
   );
 }

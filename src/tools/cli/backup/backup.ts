@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { DATA_LOST } from "../../../api/data-lost.ts";
 import { hexId } from "../../../api/ids.ts";
 import type { Connection } from "../../../client/connection.ts";
+import { counted } from "../../../platform/text.ts";
 import type { ClientDeps, Command } from "../command.ts";
 import { type Call, onCluster } from "../connection/on-cluster.ts";
 import { isExplained } from "../connection/own-certificate.ts";
@@ -41,7 +42,7 @@ export const backup: Command = {
     await deps.loadStores();
     await mkdir(directory, { recursive: true, mode: 0o700 });
     const { source, name, keys } = await saveFromAny(call, directory);
-    deps.out(`Saved and checked ${join(directory, name)}: ${keys} ${keys === 1 ? "key" : "keys"}\n`);
+    deps.out(`Saved and checked ${join(directory, name)}: ${counted(keys, "key")}\n`);
     if (source.mayBeAhead?.length) {
       const doubt = `no quorum has confirmed this backup, and ${source.mayBeAhead.join(", ")} may have later writes`;
       throw new CommandFailure(Exit.failed, doubt, "Name all members that still run in --endpoints.");

@@ -11,6 +11,7 @@ import { rpcs } from "../../../../proto/generated/services.ts";
 import type { Connection } from "../../../client/connection.ts";
 import { isAboveMessageLimit, RequestError } from "../../../client/request-error.ts";
 import { pause } from "../../../platform/abortable.ts";
+import { counted } from "../../../platform/text.ts";
 import { isStillAt, readPair } from "../keys/revisions.ts";
 import { latestRevision } from "./readable.ts";
 import { firstOf, isCompacted, replay } from "./replay.ts";
@@ -114,7 +115,7 @@ export async function* commitUnchanged(
     yield { skipped: writes.filter((write) => !unchanged.includes(write)).map(({ key }) => key) };
     yield* commitUnchanged(connection, unchanged, signal);
   } else {
-    const message = `it is not known whether the last transaction, with ${writes.length} ${writes.length === 1 ? "key" : "keys"}, was written: ${outcome.reason}`;
+    const message = `it is not known whether the last transaction, with ${counted(writes.length, "key")}, was written: ${outcome.reason}`;
     throw new RequestError("Unavailable", message, true);
   }
 }

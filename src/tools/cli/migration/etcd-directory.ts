@@ -9,6 +9,7 @@ import { basename, dirname, join } from "node:path";
 import type { Disk } from "../../../../storage/disk/disk.ts";
 import { nodeDiskUsage } from "../../../../storage/disk/disk-usage.ts";
 import { lockHolder } from "../../../../storage/disk/node-lock.ts";
+import { ignoring } from "../../../../storage/is-error.ts";
 import { findEtcdData } from "../../../server/datadir/etcd/etcd-data.ts";
 import { keepOwnAdvice } from "../../../server/datadir/etcd/etcd-refusal.ts";
 import { hasPlaceholder, PLACEHOLDER_TEXT } from "../../../server/datadir/etcd/placeholder.ts";
@@ -76,10 +77,5 @@ async function filesOf(database: string, walDir: string): Promise<string[]> {
 }
 
 async function namesIn(directory: string): Promise<string[]> {
-  try {
-    return await readdir(directory);
-  } catch (error) {
-    if (error instanceof Error && "code" in error && (error.code === "ENOENT" || error.code === "ENOTDIR")) return [];
-    throw error;
-  }
+  return (await ignoring(["ENOENT", "ENOTDIR"], readdir(directory))) ?? [];
 }

@@ -2,6 +2,7 @@
 
 import type { Connection } from "../../../../client/connection.ts";
 import { keyBytes, wireRange } from "../../../../client/key-range.ts";
+import { counted } from "../../../../platform/text.ts";
 import type { Command } from "../../command.ts";
 import { onCluster } from "../../connection/on-cluster.ts";
 import { badArguments, CommandFailure, Exit } from "../../failure.ts";
@@ -21,7 +22,7 @@ import { pointInTimeFlags } from "../archive-flags.ts";
 const SHOWN_KEYS = 50;
 const REPORT_MS = 10_000;
 
-const keysText = (count: number): string => `${count} ${count === 1 ? "key" : "keys"}`;
+const keysText = (count: number): string => counted(count, "key");
 
 export const recover: Command = {
   args: "URL|FILE",
