@@ -77,16 +77,17 @@ async function split(folder, modules, manifest, options) {
   });
 }
 
-/** Keeps all packages but COPIED as imports, and refuses those that users do not install. */
+/** Keeps all packages but those of COPIED as imports, and refuses those that users do not install. */
 function importPackages({ dependencies, peerDependencies }) {
   const installed = Object.keys({ ...dependencies, ...peerDependencies });
   return {
     name: "import-packages",
     setup(bundler) {
       bundler.onResolve({ filter: /^[@a-z]/ }, ({ path, kind }) => {
-        if (kind === "entry-point" || path.startsWith("node:") || path.startsWith(`${COPIED}/`)) return undefined;
+        const isImported = (name) => `${path}/`.startsWith(`${name}/`);
+        if (kind === "entry-point" || path.startsWith("node:") || COPIED.some(isImported)) return undefined;
         if (path === "@grpc/grpc-js") return { path: "./grpc-js.js", external: true };
-        if (installed.some((name) => `${path}/`.startsWith(`${name}/`))) return { path, external: true };
+        if (installed.some(isImported)) return { path, external: true };
         return { errors: [{ text: `users do not install ${path}: add it to the dependencies` }] };
       });
     },

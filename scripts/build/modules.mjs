@@ -17,8 +17,11 @@ export const threads = {
 /** No bundle has these. grpc-js loads the first only for services that Quorate does not use. The others are optional. */
 export const LEFT_OUT = ["@grpc/proto-loader", "msgpackr-extract", "bufferutil", "utf-8-validate", "kerberos"];
 
-/** The library has a copy of this package, because it has only ES modules, which Jest cannot load. */
-export const COPIED = "@exodus/bytes";
+/**
+ * The library has copies of these packages. The first has only ES modules, which Jest cannot load. The second would tie a
+ * user's project to a version of TypeScript.
+ */
+export const COPIED = ["@exodus/bytes", "valibot"];
 
 /** The packages with a native module, which storage/native-module.ts loads. */
 export const NATIVE = ["classic-level/binding.js", "@node-rs/crc32", "snappy", `@koromix/koffi-linux-${process.arch}`];

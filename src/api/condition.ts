@@ -1,5 +1,6 @@
 /** What a member tells about itself as JSON. Programs decide by the names and kinds, and only show the texts. */
-import { list, optional, shape, text } from "../platform/json-shape.ts";
+import * as v from "valibot";
+import { listOf, objectOf } from "../platform/schemas.ts";
 
 export const CONDITION_PATH = "/metrics/condition";
 
@@ -36,14 +37,14 @@ export interface Condition {
   readonly movedTo?: readonly string[] | undefined;
 }
 
-const problems = optional(list(shape<ReportedProblem>({ kind: text, text })));
+const problems = v.optional(listOf(objectOf<ReportedProblem>({ kind: v.string(), text: v.string() })));
 
-export const isCondition = shape<Condition>({
-  state: shape<Condition["state"]>({ name: text, reason: optional(text) }),
-  memberId: optional(text),
+export const conditionSchema = objectOf<Condition>({
+  state: objectOf<Condition["state"]>({ name: v.string(), reason: v.optional(v.string()) }),
+  memberId: v.optional(v.string()),
   errors: problems,
   archiveProblems: problems,
-  hindrance: optional(shape<Stall>({ cause: text, text, peers: list(text) })),
-  stalledPeers: optional(list(text)),
-  movedTo: optional(list(text)),
+  hindrance: v.optional(objectOf<Stall>({ cause: v.string(), text: v.string(), peers: listOf(v.string()) })),
+  stalledPeers: v.optional(listOf(v.string())),
+  movedTo: v.optional(listOf(v.string())),
 });

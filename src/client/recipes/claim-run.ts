@@ -1,7 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { inspect, types } from "node:util";
 import { abortable } from "../../platform/abortable.ts";
-import { parseAs } from "../../platform/json-shape.ts";
 import { compareValue, isMissing } from "../conditions.ts";
 import type { Connection } from "../connection.ts";
 import type { KeyContext } from "../key-context.ts";
@@ -9,7 +8,7 @@ import { Keys } from "../keys.ts";
 import { put } from "../operations.ts";
 import { ValueError } from "../pair.ts";
 import { warnOnce } from "../warn-once.ts";
-import { isClaimed, isClaimedRuns, NO_CLAIMS, nearClaim, withClaim } from "./claimed-runs.ts";
+import { isClaimed, NO_CLAIMS, nearClaim, parseClaims, withClaim } from "./claimed-runs.ts";
 import { Retries, type RetryOptions } from "./retries.ts";
 
 /** The last claim of each job. The claims that gather during an outage take turns, because all of them change one key. */
@@ -64,7 +63,7 @@ async function tryClaim(
 ): Promise<boolean> {
   for (;;) {
     const pair = await keys.get(name, { signal });
-    const claims = pair ? parseAs(isClaimedRuns, Buffer.from(pair.value)) : NO_CLAIMS;
+    const claims = pair ? parseClaims(pair.value) : NO_CLAIMS;
     if (claims === undefined) {
       throw new ValueError(name, pair?.modRevision ?? 0, "it is no record of claims, so give the job another name");
     }

@@ -1,5 +1,4 @@
 /** The value of the key that records the claims of one job. Its size is limited, and yet it never forgets a claim. Pure. */
-import { count, list, shape, text } from "../../platform/json-shape.ts";
 
 /** All times from the first to the second count as claimed. */
 type Span = readonly [from: number, to: number];
@@ -13,11 +12,25 @@ export interface ClaimedRuns {
 
 const MAX_SPANS = 16;
 const MAX_WINNERS = 32;
+/** A longer list is no record of claims. */
+const MAX_ITEMS = 128;
 
 export const NO_CLAIMS: ClaimedRuns = { spans: [], winners: [] };
 
-const isSpan = (value: unknown): boolean => Array.isArray(value) && value.length === 2 && value.every(count);
-export const isClaimedRuns = shape<ClaimedRuns>({ spans: list(isSpan), winners: list(text) });
+/** Returns undefined for any other text. A schema would add a package to `quorate-client` for these two fields. */
+export function parseClaims(json: string): ClaimedRuns | undefined {
+  const isList = (value: unknown): value is unknown[] => Array.isArray(value) && value.length <= MAX_ITEMS;
+  const isSpan = (value: unknown): boolean => isList(value) && value.length === 2 && value.every(Number.isSafeInteger);
+  try {
+    const claims = JSON.parse(json);
+    const hasSpans = isList(claims?.spans) && claims.spans.every(isSpan);
+    const hasWinners = isList(claims?.winners) && claims.winners.every((id: unknown) => typeof id === "string");
+    return hasSpans && hasWinners ? claims : undefined;
+  } catch (error) {
+    if (error instanceof SyntaxError) return undefined;
+    throw error;
+  }
+}
 
 export function isClaimed({ spans }: ClaimedRuns, time: number): boolean {
   return spans.some(([from, to]) => from <= time && time <= to);

@@ -1,7 +1,8 @@
 /** The id of an archive, and the records that say which timeline has replaced which. README.md describes them. */
 import { createHash } from "node:crypto";
+import * as v from "valibot";
 import type { Env } from "../../platform/env.ts";
-import { type Check, count, list, optional, parseAs, shape, text } from "../../platform/json-shape.ts";
+import { count, listOf, objectOf, parseAs } from "../../platform/schemas.ts";
 import type { TimelinePoint } from "../datadir/timeline/descent.ts";
 import { type Archive, BadObjectError, getSmall, listAll, putText } from "./archive.ts";
 import { type Point, randomHex, TIMELINE_NAME } from "./objects.ts";
@@ -54,17 +55,17 @@ export interface Lineage {
   readonly replacedBy?: string | undefined;
 }
 
-const timeline: Check = (value) => typeof value === "string" && TIMELINE_NAME.test(value);
-export const isTimelinePoint = shape<TimelinePoint>({ history: timeline, index: count });
-const isRecord = shape<LineageRecord>({
+const timeline = v.pipe(v.string(), v.regex(TIMELINE_NAME));
+export const timelinePointSchema = objectOf<TimelinePoint>({ history: timeline, index: count });
+const recordSchema = objectOf<LineageRecord>({
   history: timeline,
-  event: text,
-  writer: text,
-  parent: optional(isTimelinePoint),
-  replaces: list(isTimelinePoint, Number.POSITIVE_INFINITY),
-  revision: optional(count),
-  ranDuring: optional(list(timeline, Number.POSITIVE_INFINITY)),
-  peerUrls: optional(list(text, Number.POSITIVE_INFINITY)),
+  event: v.string(),
+  writer: v.string(),
+  parent: v.optional(timelinePointSchema),
+  replaces: listOf(timelinePointSchema, Number.POSITIVE_INFINITY),
+  revision: v.optional(count),
+  ranDuring: v.optional(listOf(timeline, Number.POSITIVE_INFINITY)),
+  peerUrls: v.optional(listOf(v.string(), Number.POSITIVE_INFINITY)),
 });
 
 const hashOf = (content: string | Buffer): string => createHash("sha256").update(content).digest("hex").slice(0, 16);
@@ -106,7 +107,7 @@ export async function readRegister(archive: Archive): Promise<Register> {
     const bytes = await getSmall(archive, `${REGISTER}/${name}`).catch((error: unknown) => {
       if (!(error instanceof BadObjectError)) throw error;
     });
-    records.push(bytes && hashOf(bytes) === hash ? parseAs(isRecord, bytes) : undefined);
+    records.push(bytes && hashOf(bytes) === hash ? parseAs(recordSchema, bytes) : undefined);
   }
   // The id is written first and listed last, so a list without it was cut short.
   if (ids.length === 0 && records.length > 0) records.push(undefined);
@@ -154,7 +155,7 @@ export async function readTimelines<T extends Extent>(
   const names = new Set(records.flatMap((record) => record?.history ?? []));
   for (const folder of top ?? (await listAll(archive, ""))) names.add(folder);
   const found: T[] = [];
-  for (const name of [...names].filter(timeline)) {
+  for (const name of [...names].filter((name) => TIMELINE_NAME.test(name))) {
     const each = await read(archive, name);
     if (each !== undefined) found.push(each);
     else if (records.some((record) => record?.history === name && provesObjects(record))) found.push(lost(name));

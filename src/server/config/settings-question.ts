@@ -1,4 +1,5 @@
-import { type Check, parseAs, shape, text } from "../../platform/json-shape.ts";
+import * as v from "valibot";
+import { objectOf, parseAs } from "../../platform/schemas.ts";
 import type { Question } from "../peer/question.ts";
 
 export interface SettingsAnswer {
@@ -10,10 +11,14 @@ export interface SettingsAnswer {
 }
 
 /** The archive may take over this time and add to it, and the result must still be a date. */
-const time: Check = (value) => typeof value === "number" && value >= 0 && !Number.isNaN(new Date(2 * value).getTime());
-const isAnswer = shape<SettingsAnswer>({
-  member: text,
-  settings: shape<object>({}),
+const time = v.pipe(
+  v.number(),
+  v.minValue(0),
+  v.check((ms) => !Number.isNaN(new Date(2 * ms).getTime())),
+);
+const answerSchema = objectOf<SettingsAnswer>({
+  member: v.string(),
+  settings: objectOf<object>({}),
   now: time,
 });
 
@@ -23,6 +28,6 @@ export const SETTINGS: Question<SettingsAnswer> = {
   path: "/quorate/settings",
   timeoutMs: () => 10_000,
   limits: { maxResponseBytes: 64 << 10 },
-  read: ({ body }) => parseAs(isAnswer, body),
+  read: ({ body }) => parseAs(answerSchema, body),
   authorOf: ({ member }) => member,
 };

@@ -1,5 +1,6 @@
 /** What one place has of the data of a cluster. Each process tells this about itself as JSON, in every state. */
-import { count, flag, list, optional, shape, text } from "../../platform/json-shape.ts";
+import * as v from "valibot";
+import { count, listOf, objectOf } from "../../platform/schemas.ts";
 
 /** On the client port, for the doctor. The answer there has no URLs. */
 export const SOURCE_PAGE = "/metrics/source";
@@ -89,39 +90,49 @@ export interface Source {
   readonly replaced?: readonly string[] | undefined;
 }
 
-export const isSource = shape<Source>({
-  kind: (value) => KINDS.some((kind) => kind === value),
-  name: text,
-  extent: optional(
-    shape<Extent>({ revision: count, index: count, term: optional(count), unapplied: count, lacks: list(text) }),
-  ),
-  clusterId: optional(text),
-  memberId: optional(text),
-  timeline: optional(
-    shape<SourceTimeline>({
-      id: text,
-      origin: optional(text),
-      since: optional(text),
-      parent: optional(text),
-      firstRevision: optional(count),
-      supersedes: optional(list(text)),
+export const sourceSchema = objectOf<Source>({
+  kind: v.picklist(KINDS),
+  name: v.string(),
+  extent: v.optional(
+    objectOf<Extent>({
+      revision: count,
+      index: count,
+      term: v.optional(count),
+      unapplied: count,
+      lacks: listOf(v.string()),
     }),
   ),
-  members: optional(list(shape<ListedMember>({ name: text, id: text, isVoter: flag, urls: list(text) }))),
-  hasLeader: optional(flag),
-  hasAlarm: optional(flag),
-  hasAuth: optional(flag),
-  joins: optional(flag),
-  isSuperseded: optional(flag),
-  missesMembers: optional(flag),
-  hasLostFiles: optional(flag),
-  awaitsRestore: optional(flag),
-  hasTlsFailure: optional(flag),
-  isHealCommand: optional(flag),
-  archivedRival: optional(shape<NonNullable<Source["archivedRival"]>>({ timeline: text, revision: count })),
-  isBehindArchive: optional(flag),
-  hasOwnPeerUrls: optional(flag),
-  replaced: optional(list(text)),
+  clusterId: v.optional(v.string()),
+  memberId: v.optional(v.string()),
+  timeline: v.optional(
+    objectOf<SourceTimeline>({
+      id: v.string(),
+      origin: v.optional(v.string()),
+      since: v.optional(v.string()),
+      parent: v.optional(v.string()),
+      firstRevision: v.optional(count),
+      supersedes: v.optional(listOf(v.string())),
+    }),
+  ),
+  members: v.optional(
+    listOf(
+      objectOf<ListedMember>({ name: v.string(), id: v.string(), isVoter: v.boolean(), urls: listOf(v.string()) }),
+    ),
+  ),
+  hasLeader: v.optional(v.boolean()),
+  hasAlarm: v.optional(v.boolean()),
+  hasAuth: v.optional(v.boolean()),
+  joins: v.optional(v.boolean()),
+  isSuperseded: v.optional(v.boolean()),
+  missesMembers: v.optional(v.boolean()),
+  hasLostFiles: v.optional(v.boolean()),
+  awaitsRestore: v.optional(v.boolean()),
+  hasTlsFailure: v.optional(v.boolean()),
+  isHealCommand: v.optional(v.boolean()),
+  archivedRival: v.optional(objectOf<NonNullable<Source["archivedRival"]>>({ timeline: v.string(), revision: count })),
+  isBehindArchive: v.optional(v.boolean()),
+  hasOwnPeerUrls: v.optional(v.boolean()),
+  replaced: v.optional(listOf(v.string())),
 });
 
 export function withoutUrls(source: Source): Source {

@@ -1,7 +1,8 @@
 /** What a member of a recovered cluster tells the other members in its settings, so that only one of their clusters continues. */
-import { count, flag, list, optional, parseAs, shape, text } from "../../platform/json-shape.ts";
+import * as v from "valibot";
 import { parseAddress } from "../../platform/network/address.ts";
-import { isRecovery, type Recovery } from "../datadir/timeline/recovery.ts";
+import { count, listOf, objectOf, parseAs } from "../../platform/schemas.ts";
+import type { Recovery } from "../datadir/timeline/recovery.ts";
 import { asTimeline, type Timeline } from "../datadir/timeline/timeline-file.ts";
 import { answerIn, outcomeOf, type UntimedQuestion } from "../peer/question.ts";
 import { RECOVERY_PATH } from "../peer/timeline-claim.ts";
@@ -33,23 +34,23 @@ export interface Meeting {
   readonly others: readonly Answered[];
 }
 
-const isStanding = shape<Standing>({
-  name: text,
-  urls: list(text),
-  timeline: (value) => isRecovery(asTimeline(value)?.recovery),
-  known: list(text),
-  listed: list(list(text)),
-  hasRun: flag,
-  hasLeader: flag,
-  hasWrites: flag,
+const standingSchema = objectOf<Standing>({
+  name: v.string(),
+  urls: listOf(v.string()),
+  timeline: v.custom((value) => asTimeline(value)?.recovery !== undefined),
+  known: listOf(v.string()),
+  listed: listOf(listOf(v.string())),
+  hasRun: v.boolean(),
+  hasLeader: v.boolean(),
+  hasWrites: v.boolean(),
   revision: count,
-  follows: optional(text),
+  follows: v.optional(v.string()),
 });
 
 export const RECOVERY: UntimedQuestion<Standing> = {
   method: "GET",
   path: RECOVERY_PATH,
-  read: ({ body }) => parseAs(isStanding, body),
+  read: ({ body }) => parseAs(standingSchema, body),
 };
 
 export const overlap = (one: readonly string[], other: readonly string[]): boolean =>

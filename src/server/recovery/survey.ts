@@ -3,8 +3,8 @@ import type { Disk } from "../../../storage/disk/disk.ts";
 import type { MemberRecord } from "../../../storage/stored-json.ts";
 import { hexId } from "../../api/ids.ts";
 import type { Env } from "../../platform/env.ts";
-import { parseAs } from "../../platform/json-shape.ts";
 import { parseAddress } from "../../platform/network/address.ts";
+import { parseAs } from "../../platform/schemas.ts";
 import { highestRevision, isLost } from "../archive/lineage.ts";
 import { timelineIdOf } from "../archive/objects.ts";
 import { type Overview, openTimelines } from "../archive/overview.ts";
@@ -19,7 +19,7 @@ import { answerIn, outcomeOf, type UntimedQuestion } from "../peer/question.ts";
 import { isTimelineId, SOURCE_PATH } from "../peer/timeline-claim.ts";
 import { sleep } from "../replication/timers.ts";
 import { appraise } from "./restore/appraise.ts";
-import { highestRevisionIn, isSource, type ListedMember, type Source, type SourceTimeline } from "./source.ts";
+import { highestRevisionIn, type ListedMember, type Source, type SourceTimeline, sourceSchema } from "./source.ts";
 
 /** Peers may name any number of URLs. */
 const MAX_URLS = 128;
@@ -28,7 +28,7 @@ const POLL_MS = 500;
 export const SOURCE: UntimedQuestion<Source> = {
   method: "GET",
   path: SOURCE_PATH,
-  read: ({ body }) => parseAs(isSource, body),
+  read: ({ body }) => parseAs(sourceSchema, body),
 };
 
 export type PeerAsker = Pick<JoinDeps, "askPeer">;

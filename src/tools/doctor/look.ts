@@ -4,16 +4,16 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Member, StatusResponse } from "../../../proto/generated/etcdserverpb.ts";
 import type { UsageResponse } from "../../../proto/generated/quoratepb.ts";
 import { rpcs } from "../../../proto/generated/services.ts";
-import { CONDITION_PATH, type Condition, isCondition } from "../../api/condition.ts";
+import { CONDITION_PATH, type Condition, conditionSchema } from "../../api/condition.ts";
 import type { Metadata, UnaryRpc } from "../../client/channel.ts";
 import { encodeRequest } from "../../client/endpoint.ts";
 import { type RequestError, requestErrorOf } from "../../client/request-error.ts";
 import { withoutTlsCause } from "../../client/tls-causes.ts";
-import { parseAs } from "../../platform/json-shape.ts";
 import { type MemberState, STATE_NAMES, stateText } from "../../platform/member-state.ts";
 import { parseAddress } from "../../platform/network/address.ts";
+import { parseAs, type Schema } from "../../platform/schemas.ts";
 import { wallNow } from "../../platform/timers.ts";
-import { isSource, SOURCE_PAGE, type Source } from "../../server/recovery/source.ts";
+import { SOURCE_PAGE, type Source, sourceSchema } from "../../server/recovery/source.ts";
 import { Metrics, metricsOf, NoMetricsError, pageOf } from "../cli/connection/metrics.ts";
 import type { Session } from "../cli/connection/session.ts";
 import { messageOf } from "../cli/failure.ts";
@@ -105,11 +105,11 @@ const BUSY_PAUSES_MS = [100, 200, 400];
 
 async function readSource(session: Session, url: string, timeoutMs: number): Promise<Source | undefined> {
   for (const pauseMs of BUSY_PAUSES_MS) {
-    const source = await readJson(session, url, SOURCE_PAGE, isSource, timeoutMs);
+    const source = await readJson(session, url, SOURCE_PAGE, sourceSchema, timeoutMs);
     if (source?.kind !== "busy") return source;
     await sleep(pauseMs);
   }
-  return await readJson(session, url, SOURCE_PAGE, isSource, timeoutMs);
+  return await readJson(session, url, SOURCE_PAGE, sourceSchema, timeoutMs);
 }
 
 async function lookAtMember(session: Session, target: Target, timeoutMs: number): Promise<Look> {
@@ -209,12 +209,12 @@ export async function readMetrics(
     if (metrics.get("etcd_server_id") === undefined)
       return { whyNoMetrics: `${url} serves metrics, but not those of a member` };
     if (metrics.get("quorate_build_info") === undefined) return { metrics };
-    return { metrics, condition: await readJson(session, url, CONDITION_PATH, isCondition, timeoutMs) };
+    return { metrics, condition: await readJson(session, url, CONDITION_PATH, conditionSchema, timeoutMs) };
   } catch (error) {
     const isPlaceholder = error instanceof NoMetricsError && error.status === 503;
     return {
       whyNoMetrics: messageOf(error),
-      condition: isPlaceholder ? await readJson(session, url, CONDITION_PATH, isCondition, timeoutMs) : undefined,
+      condition: isPlaceholder ? await readJson(session, url, CONDITION_PATH, conditionSchema, timeoutMs) : undefined,
     };
   }
 }
@@ -226,12 +226,12 @@ async function readJson<T>(
   session: Session,
   url: string,
   path: string,
-  isValid: (value: unknown) => value is T,
+  schema: Schema<T>,
   timeoutMs: number,
 ): Promise<T | undefined> {
   const page = await pageOf(session, url, path, timeoutMs).catch(() => undefined);
   if (page?.status !== 200 || page.body.length > MAX_JSON_LENGTH) return undefined;
-  return parseAs(isValid, Buffer.from(page.body));
+  return parseAs(schema, Buffer.from(page.body));
 }
 
 type Answers = Pick<Look, "status" | "refusal" | "list" | "hasUsers" | "usage" | "failsReads"> & {

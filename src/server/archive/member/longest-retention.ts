@@ -1,5 +1,6 @@
+import * as v from "valibot";
 import { hexId } from "../../../api/ids.ts";
-import { optional, shape, text } from "../../../platform/json-shape.ts";
+import { objectOf } from "../../../platform/schemas.ts";
 import type { PeerFacts } from "../../replication/known-peers.ts";
 import type { Context } from "./context.ts";
 import type { Notes } from "./notes.ts";
@@ -59,15 +60,15 @@ export class Retentions {
 }
 
 type Settings = Partial<Record<"archive" | "archive-read-only" | "archive-retention", string>>;
-const isSettings = shape<Settings>({
-  archive: text,
-  "archive-read-only": optional(text),
-  "archive-retention": optional(text),
+const settingsSchema = objectOf<Settings>({
+  archive: v.string(),
+  "archive-read-only": v.optional(v.string()),
+  "archive-retention": v.optional(v.string()),
 });
 
 /** Returns 0 for a peer that does not write to an archive, and undefined if its settings do not say. */
 export function retentionInSettings(settings: unknown): number | undefined {
-  if (!isSettings(settings)) return undefined;
+  if (!v.is(settingsSchema, settings)) return undefined;
   if (settings.archive === "none" || settings["archive-read-only"] === "true") return 0;
   const seconds = /^(\d{1,12}(?:\.\d+)?)s$/.exec(settings["archive-retention"] ?? "")?.[1];
   return seconds === undefined ? undefined : Math.ceil(1_000 * Number(seconds));

@@ -3,15 +3,16 @@
  * in the data directory. All of it stays true for a copy of the disk. Its loss causes no deletion, except that a leader
  * that has forgotten a failed replay trusts checksums again.
  */
+import * as v from "valibot";
 import { closing } from "../../../../storage/disk/files.ts";
 import { messageOf } from "../../../../storage/is-error.ts";
 import { hexId } from "../../../api/ids.ts";
-import { count, list, optional, parseAs, shape, text } from "../../../platform/json-shape.ts";
 import { QuietLog } from "../../../platform/logging/quiet-log.ts";
+import { count, listOf, objectOf, parseAs, type Schema } from "../../../platform/schemas.ts";
 import { memberDirOf, replaceFile } from "../../datadir/files/state-files.ts";
 import type { Context } from "./context.ts";
 import { MAX_UNCONFIRMED_UPLOADS } from "./decisions/next-step.ts";
-import { type EntryId, type FailedReplay, isEntryId, isFailedReplay } from "./report.ts";
+import { type EntryId, entryIdSchema, type FailedReplay, failedReplaySchema } from "./report.ts";
 
 const FILE = "archive-notes";
 /** 0.4.0 has noted a single entry in this file. */
@@ -33,12 +34,12 @@ interface Saved {
   readonly failedReplay?: FailedReplay | undefined;
 }
 
-const isSaved = shape<Saved>({
-  entries: list(isEntryId),
-  retentions: list(shape<Saved["retentions"][number]>({ member: text, ms: count })),
+const savedSchema = objectOf<Saved>({
+  entries: listOf(entryIdSchema),
+  retentions: listOf(objectOf<Saved["retentions"][number]>({ member: v.string(), ms: count })),
   sealedAgeMs: count,
   runSinceMs: count,
-  failedReplay: optional(isFailedReplay),
+  failedReplay: v.optional(failedReplaySchema),
 });
 
 export class Notes {
@@ -70,8 +71,8 @@ export class Notes {
 
   async open(): Promise<void> {
     const { replicator, signal, state } = this.#context;
-    const saved = await this.#read(FILE, isSaved);
-    const single = await this.#read(FILE_OF_ONE_ENTRY, isEntryId);
+    const saved = await this.#read(FILE, savedSchema);
+    const single = await this.#read(FILE_OF_ONE_ENTRY, entryIdSchema);
     this.addEntries([...(saved?.entries ?? []), ...(single ? [single] : [])]);
     for (const { member, ms } of saved?.retentions ?? []) {
       // A peer may have told a newer value since the start.
@@ -166,7 +167,7 @@ export class Notes {
   }
 
   /** Returns undefined if the file is missing or unusable. */
-  async #read<T>(name: string, isValid: (value: unknown) => value is T): Promise<T | undefined> {
+  async #read<T>(name: string, schema: Schema<T>): Promise<T | undefined> {
     const { disk, replicator } = this.#context;
     const path = `${memberDirOf(replicator.config)}/${name}`;
     try {
@@ -174,7 +175,7 @@ export class Notes {
       if (file === undefined) return undefined;
       const bytes = Buffer.alloc(MAX_FILE_BYTES, " ");
       await closing(file, () => file.read(bytes, 0));
-      const content = parseAs(isValid, bytes);
+      const content = parseAs(schema, bytes);
       if (content === undefined) throw new Error("the file is damaged");
       return content;
     } catch (error) {

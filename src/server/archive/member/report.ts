@@ -1,16 +1,17 @@
 /** What members tell each other about the archive. Followers ask the leader in each round. */
 
-import { type Check, count, flag, list, optional, parseAs, shape } from "../../../platform/json-shape.ts";
+import * as v from "valibot";
+import { count, listOf, objectOf, parseAs } from "../../../platform/schemas.ts";
 import type { TimelinePoint } from "../../datadir/timeline/descent.ts";
 import { answerIn, ask, type Question } from "../../peer/question.ts";
 import type { Replicator } from "../../replication/replicator.ts";
 import type { ClusterMember } from "../../state/machine.ts";
-import { isTimelinePoint } from "../lineage.ts";
+import { timelinePointSchema } from "../lineage.ts";
 import type { ArchiveStatus } from "../status.ts";
 
 /** Identifies a committed entry, with `Point.fingerprint` and `Seal.digest`. */
 export type EntryId = Readonly<Record<"index" | "fingerprint" | "digest", number>>;
-export const isEntryId = shape<EntryId>({ index: count, fingerprint: count, digest: count });
+export const entryIdSchema = objectOf<EntryId>({ index: count, fingerprint: count, digest: count });
 
 /** A verification that the leader has asked for. */
 export interface Task {
@@ -74,49 +75,52 @@ export interface Report {
   readonly job?: { readonly id: string; readonly outcome?: Outcome | undefined } | undefined;
 }
 
-const text: Check = (value) => typeof value === "string" && value.length <= 10_000;
-const time: Check = (value) => count(value) && !Number.isNaN(new Date(2 * Number(value)).getTime());
-const kindOfBase: Check = (value) => value === "plain" || value === "after damage";
+const text = v.pipe(v.string(), v.maxLength(10_000));
+const time = v.pipe(
+  count,
+  v.check((ms) => !Number.isNaN(new Date(2 * ms).getTime())),
+);
+const kindOfBase = v.picklist(["plain", "after damage"]);
 
-export const isFailedReplay = shape<FailedReplay>({
+export const failedReplaySchema = objectOf<FailedReplay>({
   newestBase: text,
   failure: text,
   neededBase: kindOfBase,
-  isReplaced: flag,
+  isReplaced: v.boolean(),
 });
 
-const isReport = shape<Report>({
+const reportSchema = objectOf<Report>({
   time,
-  archiveId: optional(text),
-  shipped: optional(isTimelinePoint),
-  sealed: optional(isTimelinePoint),
+  archiveId: v.optional(text),
+  shipped: v.optional(timelinePointSchema),
+  sealed: v.optional(timelinePointSchema),
   ageMs: count,
-  writers: list(text),
-  entries: list(isEntryId),
-  content: optional(shape<NonNullable<Report["content"]>>({ isEncrypted: flag, restoresFrom: time })),
-  verified: optional(
-    shape<NonNullable<Report["verified"]>>({ agoMs: count, isReplayed: flag, through: isTimelinePoint }),
+  writers: listOf(text),
+  entries: listOf(entryIdSchema),
+  content: v.optional(objectOf<NonNullable<Report["content"]>>({ isEncrypted: v.boolean(), restoresFrom: time })),
+  verified: v.optional(
+    objectOf<NonNullable<Report["verified"]>>({ agoMs: count, isReplayed: v.boolean(), through: timelinePointSchema }),
   ),
-  rival: optional(text),
-  verification: optional(text),
-  failedReplay: optional(isFailedReplay),
-  task: optional(
-    shape<Task>({ id: text, verifier: text, after: count, through: isTimelinePoint, kept: optional(text) }),
+  rival: v.optional(text),
+  verification: v.optional(text),
+  failedReplay: v.optional(failedReplaySchema),
+  task: v.optional(
+    objectOf<Task>({ id: text, verifier: text, after: count, through: timelinePointSchema, kept: v.optional(text) }),
   ),
-  isFit: flag,
-  hasKeys: flag,
-  job: optional(
-    shape<NonNullable<Report["job"]>>({
+  isFit: v.boolean(),
+  hasKeys: v.boolean(),
+  job: v.optional(
+    objectOf<NonNullable<Report["job"]>>({
       id: text,
-      outcome: optional(
-        shape<Outcome>({
-          isReplayed: flag,
-          failure: optional(text),
-          neededBase: optional(kindOfBase),
-          keptFailure: optional(text),
-          isKeptIntact: optional(flag),
-          isKeptReplayed: optional(flag),
-          hasReplayFailed: optional(flag),
+      outcome: v.optional(
+        objectOf<Outcome>({
+          isReplayed: v.boolean(),
+          failure: v.optional(text),
+          neededBase: v.optional(kindOfBase),
+          keptFailure: v.optional(text),
+          isKeptIntact: v.optional(v.boolean()),
+          isKeptReplayed: v.optional(v.boolean()),
+          hasReplayFailed: v.optional(v.boolean()),
         }),
       ),
     }),
@@ -127,7 +131,7 @@ export const ARCHIVE_REPORT: Question<Report> = {
   method: "GET",
   path: "/quorate/archive/report",
   timeoutMs: (electionMs) => electionMs,
-  read: ({ body }) => parseAs(isReport, body),
+  read: ({ body }) => parseAs(reportSchema, body),
 };
 
 interface Asker {

@@ -7,9 +7,9 @@ import type { Disk } from "../../../../storage/disk/disk.ts";
 import { readWholeFile } from "../../../../storage/disk/files.ts";
 import { lookAtWal } from "../../../../storage/wal/wal-look.ts";
 import { hexId } from "../../../api/ids.ts";
-import { parseAs } from "../../../platform/json-shape.ts";
+import { parseAs } from "../../../platform/schemas.ts";
 import { DRILL_MARK } from "../../config/drill.ts";
-import { isSplit, type Split } from "../timeline/split.ts";
+import { type Split, splitSchema } from "../timeline/split.ts";
 import { type DataDirs, memberDirOf, replaceFile } from "./state-files.ts";
 
 export const MARKS = {
@@ -78,7 +78,7 @@ export async function markSuperseded(disk: Disk, dirs: DataDirs, timelineId: str
   await setMark(disk, dirs, name);
   if (split !== undefined) await replaceFile(disk, path, Buffer.from(JSON.stringify(split)));
   const stored = await readWholeFile(disk, path);
-  return stored && parseAs(isSplit, stored);
+  return stored && parseAs(splitSchema, stored);
 }
 
 type LogEnd = { readonly term: number; readonly vote: bigint; readonly lastIndex: number };

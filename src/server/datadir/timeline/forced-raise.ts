@@ -12,11 +12,12 @@
  *
  * After a crash, the next start finds the marker, and repeats steps 2 to 5. Store and log fit each other after every step.
  */
+import * as v from "valibot";
 import { assert } from "../../../../raft/assert.ts";
 import { entriesFrom } from "../../../../raft/entry-list.ts";
 import type { Disk } from "../../../../storage/disk/disk.ts";
 import { readWholeFile } from "../../../../storage/disk/files.ts";
-import { count, parseAs, shape, text } from "../../../platform/json-shape.ts";
+import { count, objectOf, parseAs } from "../../../platform/schemas.ts";
 import type { Config } from "../../config/config.ts";
 import { ConfigError } from "../../config/flag-values.ts";
 import { MARKS, removeMark } from "../files/markers.ts";
@@ -33,7 +34,12 @@ export interface RaiseDeps extends TimelineDeps {
   readonly openEntryDeaths?: ((data: MemberData) => Promise<EntryDeaths>) | undefined;
 }
 
-const isRaiseMark = shape<RaiseMark>({ historyId: text, term: count, formerEnd: count, knownRevision: count });
+const raiseMarkSchema = objectOf<RaiseMark>({
+  historyId: v.string(),
+  term: count,
+  formerEnd: count,
+  knownRevision: count,
+});
 
 const pathOf = (dirs: DataDirs): string => `${memberDirOf(dirs)}/${MARKS.raising}`;
 
@@ -41,7 +47,7 @@ const pathOf = (dirs: DataDirs): string => `${memberDirOf(dirs)}/${MARKS.raising
 export async function readRaiseMark(disk: Disk, dirs: DataDirs): Promise<RaiseMark | undefined> {
   const bytes = await readWholeFile(disk, pathOf(dirs));
   if (bytes === undefined) return undefined;
-  const mark = parseAs(isRaiseMark, bytes);
+  const mark = parseAs(raiseMarkSchema, bytes);
   if (mark !== undefined) return mark;
   throw new ConfigError(
     `${pathOf(dirs)} is damaged, so an interrupted \`quorate force-new-cluster\` cannot raise the revision: remove that file to ` +

@@ -2,7 +2,8 @@
  * What a member that continues alone records about that recovery. An operator may run the same command on every machine. The members
  * then recognize each other by this record, and only one continues (src/server/lifecycle/decisions/which-sibling-continues.ts).
  */
-import { count, list, optional, shape, text } from "../../../platform/json-shape.ts";
+import * as v from "valibot";
+import { count, listOf, objectOf } from "../../../platform/schemas.ts";
 import { isTimelineId } from "../../peer/timeline-claim.ts";
 
 /** The timeline file has room for this many sources and peers. */
@@ -27,10 +28,10 @@ export interface Recovery {
 /** The part that is known before the data has been read. */
 export type Kinship = Pick<Recovery, "sources" | "peers" | "quorum">;
 
-export const isRecovery = shape<Recovery>({
-  sources: list(isTimelineId, MOST),
-  peers: list(text, MOST),
-  quorum: optional(count),
+export const recoverySchema = objectOf<Recovery>({
+  sources: listOf(v.custom(isTimelineId), MOST),
+  peers: listOf(v.string(), MOST),
+  quorum: v.optional(count),
   formerRevision: count,
   revision: count,
   authRevision: count,

@@ -6,7 +6,8 @@
  * 2. A former voter keeps the split in its marker `superseded-ID`.
  * 3. A snapshot of that member has the split in the row SUPERSEDED_ROW.
  */
-import { count, flag, optional, shape, text } from "../../../platform/json-shape.ts";
+import * as v from "valibot";
+import { count, objectOf } from "../../../platform/schemas.ts";
 
 export interface Split {
   /** The last entry that the promoted member has taken from the former cluster. */
@@ -22,14 +23,14 @@ export interface Split {
   readonly isGivenUp?: boolean | undefined;
 }
 
-export const isSplit = shape<Split>({
+export const splitSchema = objectOf<Split>({
   index: count,
   term: count,
   revision: count,
   authRevision: count,
-  isAuthEnabled: flag,
+  isAuthEnabled: v.boolean(),
   raisedTo: count,
-  isGivenUp: optional(flag),
+  isGivenUp: v.optional(v.boolean()),
 });
 
 /** A key of the bucket `meta`, with a SupersededNote as JSON. Only snapshots have it, and a restore drops it. */
@@ -43,8 +44,8 @@ export interface SupersededNote {
   readonly hasAuthChanges?: boolean | undefined;
 }
 
-export const isSupersededNote = shape<SupersededNote>({
-  clusterId: text,
-  split: optional(isSplit),
-  hasAuthChanges: optional(flag),
+export const supersededNoteSchema = objectOf<SupersededNote>({
+  clusterId: v.string(),
+  split: v.optional(splitSchema),
+  hasAuthChanges: v.optional(v.boolean()),
 });

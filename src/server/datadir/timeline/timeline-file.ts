@@ -3,15 +3,16 @@
  * damaged. It has two copies of one line, each with a checksum and in a block of its own.
  */
 
+import * as v from "valibot";
 import { crc32c } from "../../../../storage/crc32c.ts";
 import type { Disk } from "../../../../storage/disk/disk.ts";
 import { closing } from "../../../../storage/disk/files.ts";
-import { list } from "../../../platform/json-shape.ts";
+import { listOf } from "../../../platform/schemas.ts";
 import { isTimelineId } from "../../peer/timeline-claim.ts";
 import { replaceFile } from "../files/state-files.ts";
 import { parseDescent } from "./descent.ts";
-import { isRecovery, type Recovery } from "./recovery.ts";
-import { isSplit, type Split } from "./split.ts";
+import { type Recovery, recoverySchema } from "./recovery.ts";
+import { type Split, splitSchema } from "./split.ts";
 
 export const TIMELINE_FILE = "history";
 const COPY_BYTES = 4096;
@@ -82,9 +83,10 @@ export function asTimeline(value: unknown): Timeline | undefined {
   };
 }
 
-const ifSupersedes = (value: unknown) => list(isTimelineId, MAX_SUPERSEDED)(value) && { supersedes: value as string[] };
-const ifSplit = (value: unknown) => isSplit(value) && { split: value };
-const ifRecovery = (value: unknown) => isRecovery(value) && { recovery: value };
+const supersedesSchema = listOf(v.custom<string>(isTimelineId), MAX_SUPERSEDED);
+const ifSupersedes = (value: unknown) => v.is(supersedesSchema, value) && { supersedes: value };
+const ifSplit = (value: unknown) => v.is(splitSchema, value) && { split: value };
+const ifRecovery = (value: unknown) => v.is(recoverySchema, value) && { recovery: value };
 const ifDescent = (value: unknown) => parseDescent(value) && { descent: value as string };
 
 function copyOf(json: string): Buffer {

@@ -4,6 +4,7 @@
  */
 
 import { createHmac, timingSafeEqual } from "node:crypto";
+import * as v from "valibot";
 import type { Env } from "../../../platform/env.ts";
 import { parseAddress } from "../../../platform/network/address.ts";
 import { stateInResponse } from "../../datadir/start/join.ts";
@@ -15,10 +16,10 @@ import type { Host } from "../host.ts";
 import { ASK_MS, MAX_URLS } from "../survey.ts";
 import {
   type Answers,
-  isJoinReply,
-  isJoinRequest,
   type JoinReply,
   type JoinRequest,
+  joinReplySchema,
+  joinRequestSchema,
   NoReply,
   type Presence,
 } from "./messages.ts";
@@ -60,7 +61,7 @@ export class Channel {
       throw error;
     }
     const reply = response.status === 200 ? this.#open(macOf(sent), response.body) : undefined;
-    if (isJoinReply(reply)) return reply;
+    if (v.is(joinReplySchema, reply)) return reply;
     if (stateInResponse(response) === "withdrawn") return new NoReply("withdrawn", "has withdrawn");
     const { status } = response;
     return new NoReply("unusable", STATUS_TEXTS[status] ?? `does not answer like a member (status ${status})`);
@@ -100,7 +101,7 @@ export class Channel {
       onDenied?.(`the sender ${OTHER_TOKEN}`);
       return { status: 401, body: `this member ${OTHER_TOKEN}\n` };
     }
-    if (!isJoinRequest(request)) return { status: 400, body: "invalid request\n" };
+    if (!v.is(joinRequestSchema, request)) return { status: 400, body: "invalid request\n" };
     return { status: 200, body: this.#seal(macOf(body), await reply(request)) };
   }
 

@@ -1,9 +1,10 @@
 /** What processes with --join tell each other, as JSON. Ids are hexadecimal. Unknown fields are ignored. */
+import * as v from "valibot";
 import type { MemberRole } from "../../../../storage/member-role.ts";
 import type { WalMetadata } from "../../../../storage/wal/wal.ts";
-import { type Check, count, flag, list, optional, shape, text } from "../../../platform/json-shape.ts";
 import { parseAddress } from "../../../platform/network/address.ts";
-import { isTimelinePoint } from "../../archive/lineage.ts";
+import { count, listOf, objectOf } from "../../../platform/schemas.ts";
+import { timelinePointSchema } from "../../archive/lineage.ts";
 import { asTimeline, type Timeline } from "../../datadir/timeline/timeline-file.ts";
 import type { ForceOrder } from "../../recovery/force/force-new-cluster.ts";
 
@@ -174,77 +175,85 @@ export function shortened(view: View): View {
   return { ...view, records: view.records.map((record) => ({ ...record, urls: urlsOf(record) })) };
 }
 
-const id: Check = (value) => typeof value === "string" && /^[0-9a-f]{1,16}$/.test(value);
-const url: Check = (value) => typeof value === "string" && parseAddress(value) !== undefined;
+const id = v.pipe(v.string(), v.regex(/^[0-9a-f]{1,16}$/));
+const url = v.pipe(
+  v.string(),
+  v.check((text) => parseAddress(text) !== undefined),
+);
 
-const presence = shape<Presence>({
-  processId: text,
-  name: text,
-  urls: list(url),
-  founders: list(url),
-  phase: text,
-  heardOf: optional(list(text)),
-  archive: optional(text),
-  archived: optional(text),
-  orders: optional(count),
-  hasReplicaFlag: optional(flag),
-  view: optional(
-    shape<View>({
+const presence = objectOf<Presence>({
+  processId: v.string(),
+  name: v.string(),
+  urls: listOf(url),
+  founders: listOf(url),
+  phase: v.string(),
+  heardOf: v.optional(listOf(v.string())),
+  archive: v.optional(v.string()),
+  archived: v.optional(v.string()),
+  orders: v.optional(count),
+  hasReplicaFlag: v.optional(v.boolean()),
+  view: v.optional(
+    objectOf<View>({
       clusterId: id,
-      historyId: optional(id),
+      historyId: v.optional(id),
       memberId: id,
-      leaderId: optional(id),
+      leaderId: v.optional(id),
       // `member add` accepts URLs that cannot be dialled.
-      records: list(
-        shape<MemberRecord>({
+      records: listOf(
+        objectOf<MemberRecord>({
           id,
-          name: text,
-          urls: list(text),
-          role: text,
-          roleChanges: optional(count),
-          isExtra: optional(flag),
+          name: v.string(),
+          urls: listOf(v.string()),
+          role: v.string(),
+          roleChanges: v.optional(count),
+          isExtra: v.optional(v.boolean()),
         }),
       ),
-      surplus: list(id),
+      surplus: listOf(id),
       lastTerm: count,
       lastIndex: count,
-      revision: optional(count),
-      commitIndex: optional(count),
-      appliedIndex: optional(count),
-      hasAuth: optional(flag),
-      hasAlarm: optional(flag),
-      lagMs: optional(count),
-      isCorrupt: optional(flag),
-      promotion: optional((value) => asTimeline(value) !== undefined),
-      ranksByRevision: optional(flag),
+      revision: v.optional(count),
+      commitIndex: v.optional(count),
+      appliedIndex: v.optional(count),
+      hasAuth: v.optional(v.boolean()),
+      hasAlarm: v.optional(v.boolean()),
+      lagMs: v.optional(count),
+      isCorrupt: v.optional(v.boolean()),
+      promotion: v.optional(v.custom((value) => asTimeline(value) !== undefined)),
+      ranksByRevision: v.optional(v.boolean()),
     }),
   ),
-  application: optional(
-    shape<Application>({ memberId: optional(id), limit: optional(count), mayReplace: flag, asReplica: optional(flag) }),
+  application: v.optional(
+    objectOf<Application>({
+      memberId: v.optional(id),
+      limit: v.optional(count),
+      mayReplace: v.boolean(),
+      asReplica: v.optional(v.boolean()),
+    }),
   ),
 });
 
-export const isJoinRequest = shape<JoinRequest>({
-  from: optional(presence),
-  applies: optional(flag),
-  voters: optional(shape<VotersOrder>({ processId: text, orders: count, names: list(text) })),
-  force: optional(
-    shape<ForceRequest>({
-      processId: text,
+export const joinRequestSchema = objectOf<JoinRequest>({
+  from: v.optional(presence),
+  applies: v.optional(v.boolean()),
+  voters: v.optional(objectOf<VotersOrder>({ processId: v.string(), orders: count, names: listOf(v.string()) })),
+  force: v.optional(
+    objectOf<ForceRequest>({
+      processId: v.string(),
       lastIndex: count,
-      keepsRevision: optional(flag),
-      keepsRoles: optional(flag),
-      archived: optional(isTimelinePoint),
-      knownRevision: optional(count),
+      keepsRevision: v.optional(v.boolean()),
+      keepsRoles: v.optional(v.boolean()),
+      archived: v.optional(timelinePointSchema),
+      knownRevision: v.optional(count),
     }),
   ),
 });
 
-export const isJoinReply = shape<JoinReply>({
+export const joinReplySchema = objectOf<JoinReply>({
   from: presence,
-  recordId: optional(id),
-  refusal: optional(text),
-  step: optional(text),
-  isComplete: optional(flag),
-  isFinal: optional(flag),
+  recordId: v.optional(id),
+  refusal: v.optional(v.string()),
+  step: v.optional(v.string()),
+  isComplete: v.optional(v.boolean()),
+  isFinal: v.optional(v.boolean()),
 });

@@ -1,5 +1,6 @@
+import * as v from "valibot";
 import { hexId } from "../../../api/ids.ts";
-import { count, parseAs, shape, text } from "../../../platform/json-shape.ts";
+import { count, objectOf, parseAs } from "../../../platform/schemas.ts";
 import { askWithin, type UntimedQuestion } from "../../peer/question.ts";
 import type { Replicator } from "../../replication/replicator.ts";
 
@@ -22,13 +23,13 @@ export interface HandshakesAnswer {
   readonly waiting: number;
 }
 
-const isHandshakesAnswer = shape<HandshakesAnswer>({ member: text, waiting: count });
+const handshakesAnswerSchema = objectOf<HandshakesAnswer>({ member: v.string(), waiting: count });
 
 export const HANDSHAKES: UntimedQuestion<HandshakesAnswer> = {
   method: "GET",
   path: "/quorate/handshakes",
   limits: { maxResponseBytes: 1_024 },
-  read: ({ body }) => parseAs(isHandshakesAnswer, body),
+  read: ({ body }) => parseAs(handshakesAnswerSchema, body),
   authorOf: ({ member }) => member,
 };
 

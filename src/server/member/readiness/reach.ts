@@ -1,6 +1,7 @@
 /** The question which of its peers a member can reach. */
+import * as v from "valibot";
 import { hexId } from "../../../api/ids.ts";
-import { list, parseAs, shape, text } from "../../../platform/json-shape.ts";
+import { listOf, objectOf, parseAs } from "../../../platform/schemas.ts";
 import type { Question } from "../../peer/question.ts";
 import type { Replicator } from "../../replication/replicator.ts";
 import { echoes } from "./readiness-questions.ts";
@@ -15,7 +16,7 @@ export interface Reach {
   readonly reached: readonly string[];
 }
 
-const isReach = shape<Reach>({ reached: list(text) });
+const reachSchema = objectOf<Reach>({ reached: listOf(v.string()) });
 
 /** The body has the ids of the members to call, separated by commas. */
 export const REACH: Question<Reach> = {
@@ -23,7 +24,7 @@ export const REACH: Question<Reach> = {
   path: "/quorate/reach",
   timeoutMs: (electionMs) => QUESTION_TIMEOUT * electionMs,
   limits: { maxResponseBytes: 4_096 },
-  read: ({ body }) => parseAs(isReach, body),
+  read: ({ body }) => parseAs(reachSchema, body),
 };
 
 /** Serves REACH. It makes calls, because the transport notices only after seconds that a link drops packets. */

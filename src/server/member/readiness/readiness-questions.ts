@@ -1,5 +1,6 @@
 /** What a member without progress asks its peers. Members of etcd do not have these routes. */
-import { flag, parseAs, shape, text } from "../../../platform/json-shape.ts";
+import * as v from "valibot";
+import { objectOf, parseAs } from "../../../platform/schemas.ts";
 import { askWithin, type Call, type Outcome, type Question, type UntimedQuestion } from "../../peer/question.ts";
 import { ForeignPeerError } from "../../peer/transport.ts";
 import type { Replicator } from "../../replication/replicator.ts";
@@ -13,7 +14,7 @@ export interface ServesAnswer {
   readonly serves: boolean;
 }
 
-const isServesAnswer = shape<ServesAnswer>({ member: text, serves: flag });
+const servesAnswerSchema = objectOf<ServesAnswer>({ member: v.string(), serves: v.boolean() });
 
 const limits = { maxResponseBytes: ECHO_BYTES };
 
@@ -23,7 +24,7 @@ export const SERVES: Question<ServesAnswer> = {
   // Clients wait for this answer, and a round trip that was measured across an outage is far too long.
   timeoutMs: (electionMs) => electionMs,
   limits,
-  read: ({ body }) => parseAs(isServesAnswer, body),
+  read: ({ body }) => parseAs(servesAnswerSchema, body),
   authorOf: ({ member }) => member,
 };
 

@@ -1,8 +1,9 @@
+import * as v from "valibot";
 import { AlarmRequest, AlarmRequestAlarmAction, AlarmType } from "../../../../proto/generated/etcdserverpb.ts";
 import { NONE } from "../../../../raft/types.ts";
 import { ApiError, errors } from "../../../api/errors.ts";
 import { hexId } from "../../../api/ids.ts";
-import { count, optional, parseAs, shape } from "../../../platform/json-shape.ts";
+import { count, objectOf, parseAs } from "../../../platform/schemas.ts";
 import type { Limits } from "../../config/limits.ts";
 import { ask, type Question, whyUnanswered } from "../../peer/question.ts";
 import type { PeerResponse, PeerTransport } from "../../peer/transport.ts";
@@ -354,15 +355,15 @@ type HashJson = Partial<Record<"hash" | "compact_revision" | "hash_revision", nu
   header?: { revision?: number };
 };
 
-const isHashJson = shape<HashJson>({
-  header: optional(shape({ revision: optional(count) })),
-  hash: optional(count),
-  compact_revision: optional(count),
-  hash_revision: optional(count),
+const hashJsonSchema = objectOf<HashJson>({
+  header: v.optional(objectOf({ revision: v.optional(count) })),
+  hash: v.optional(count),
+  compact_revision: v.optional(count),
+  hash_revision: v.optional(count),
 });
 
 function parseReply(response: PeerResponse): Reply | undefined {
-  const fields = parseAs(isHashJson, response.body);
+  const fields = parseAs(hashJsonSchema, response.body);
   if (fields === undefined) return undefined;
   const { header, hash = 0, compact_revision: compactRevision = 0, hash_revision: hashRevision } = fields;
   return { hash: { hash, compactRevision, hashRevision }, position: positionIn(response), revision: header?.revision };

@@ -1,6 +1,7 @@
+import * as v from "valibot";
 import { majority } from "../../../../raft/quorum.ts";
 import { hexId } from "../../../api/ids.ts";
-import { count, optional, parseAs, shape, text } from "../../../platform/json-shape.ts";
+import { count, objectOf, parseAs } from "../../../platform/schemas.ts";
 import type { Limits } from "../../config/limits.ts";
 import { answerIn, type Outcome, type Question } from "../../peer/question.ts";
 import type { Replicator } from "../../replication/replicator.ts";
@@ -12,7 +13,7 @@ export interface CapacityAnswer {
   readonly bytes?: number | undefined;
 }
 
-const isAnswer = shape<CapacityAnswer>({ member: text, bytes: optional(count) });
+const answerSchema = objectOf<CapacityAnswer>({ member: v.string(), bytes: v.optional(count) });
 
 /** Members of etcd do not have this route. */
 export const CAPACITY: Question<CapacityAnswer> = {
@@ -21,7 +22,7 @@ export const CAPACITY: Question<CapacityAnswer> = {
   // Writes may wait for this answer.
   timeoutMs: (electionMs) => electionMs,
   limits: { maxResponseBytes: 1 << 10 },
-  read: ({ body }) => parseAs(isAnswer, body),
+  read: ({ body }) => parseAs(answerSchema, body),
   authorOf: ({ member }) => member,
 };
 

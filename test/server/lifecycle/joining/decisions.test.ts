@@ -1,3 +1,4 @@
+import * as v from "valibot";
 import { expect, test } from "vitest";
 import {
   type Condition,
@@ -9,7 +10,7 @@ import {
 import {
   type Answer,
   type Application,
-  isJoinReply,
+  joinReplySchema,
   type MemberRecord,
   NoReply,
   type Presence,
@@ -94,8 +95,8 @@ test("the bootstrap entries do not keep the other initial members waiting", () =
 
 test("a member with very many URLs does not make a view invalid", () => {
   const from = member(1, { records: [record(2, { urls: Array.from({ length: 129 }, (_, n) => url(n)) })] });
-  expect(isJoinReply({ from })).toBe(false);
-  expect(isJoinReply({ from: { ...from, view: shortened(from.view as View) } })).toBe(true);
+  expect(v.is(joinReplySchema, { from })).toBe(false);
+  expect(v.is(joinReplySchema, { from: { ...from, view: shortened(from.view as View) } })).toBe(true);
 });
 
 const CONDITIONS: Record<string, Condition> = { r: "running", s: "stopping", l: "slow", d: "down", "?": "silent" };

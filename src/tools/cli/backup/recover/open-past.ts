@@ -3,13 +3,13 @@ import { KeyValue } from "../../../../../proto/generated/mvccpb.ts";
 import type { KeyVersion, Mvcc } from "../../../../../storage/mvcc/mvcc.ts";
 import { restoreMvcc } from "../../../../../storage/mvcc-walk.ts";
 import type { WireRange } from "../../../../client/key-range.ts";
-import { parseAs } from "../../../../platform/json-shape.ts";
 import { createProgress } from "../../../../platform/logging/progress.ts";
+import { parseAs } from "../../../../platform/schemas.ts";
 import { endsBefore, readCatalogs } from "../../../../server/archive/catalog.ts";
 import { byAnyRoute, replay } from "../../../../server/archive/replay.ts";
 import { chooseTimeline } from "../../../../server/archive/which-timeline-to-restore.ts";
 import { isArchiveUrl } from "../../../../server/config/archive.ts";
-import { isSupersededNote, SUPERSEDED_ROW } from "../../../../server/datadir/timeline/split.ts";
+import { SUPERSEDED_ROW, supersededNoteSchema } from "../../../../server/datadir/timeline/split.ts";
 import { replayedText } from "../../../../server/recovery/restore/restore-archive.ts";
 import { configOf } from "../../data/member-config.ts";
 import { openSnapshotFile } from "../../data/snapshot-file.ts";
@@ -66,7 +66,7 @@ export async function openPast(
 }
 
 function oldSiteOf(source: string, row: Uint8Array, mvcc: Mvcc, revision: number): OldSite {
-  const note = parseAs(isSupersededNote, Buffer.from(row));
+  const note = parseAs(supersededNoteSchema, Buffer.from(row));
   if (note === undefined) throw new Error(`${source} has an invalid row ${SUPERSEDED_ROW}: save the snapshot again`);
   return {
     ...note,
