@@ -17,7 +17,7 @@ export interface ResignationDeps extends Pick<Replicator, "env" | "log" | "elect
   readonly rankOf: (id: bigint) => number;
 }
 
-/** The route at which a member answers with `diskDelayText`. Members of etcd and of Quorate 0.1 do not have it. */
+/** The route at which a member answers with `diskDelayText`. Members of etcd do not have it. */
 export const DISK_DELAY: Question<{ readonly ms: number; readonly reached: readonly string[] }> = {
   method: "GET",
   path: "/quorate/strain",
