@@ -221,7 +221,7 @@ async function replayWithin(budget: ReplayBudget, context: Context, route: Route
   };
   const pause = () =>
     env.now() < pauseAt ? undefined : scope.sleep(PAUSE_MS).then(env.scheduler.lanes.walks.next).then(resume);
-  checkHeap(machine.mvcc.heapBytes + machine.leases.heapBytes);
+  checkHeap(machine.mvcc.heapBytes + machine.leases.heapBytes + machine.auth.heapBytes);
   await checkDisk(COPIES);
   await disk.removeTree(directory);
   await disk.makeDirectory(directory);
