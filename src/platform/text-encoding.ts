@@ -21,7 +21,8 @@ export function decodeLoosely(bytes: Uint8Array): string {
   return decoderOf(bytes, false).decode(bytes);
 }
 
-function decoderOf(bytes: Uint8Array, fatal: boolean) {
+/** `bytes` is the start of the text. */
+export function decoderOf(bytes: Uint8Array, fatal: boolean): InstanceType<typeof TextDecoder> {
   return new TextDecoder(getBOMEncoding(bytes) ?? "utf-8", { fatal });
 }
 

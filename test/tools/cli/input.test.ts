@@ -43,3 +43,26 @@ test("without a terminal, passwords are lines of the input", async () => {
   stream.end("one\ntwo\n");
   expect([await input.secret(""), await input.secret(""), await input.secret("")]).toEqual(["one", "two", ""]);
 });
+
+test.for(["utf8", "utf16le"] as const)("a byte order mark of %s is no part of the first line", async (encoding) => {
+  const { stream, input } = terminal(false);
+  const bytes = Buffer.from("\ufeffgeheim\r\nfür\r\n", encoding);
+  stream.write(bytes.subarray(0, -5));
+  expect(await input.secret("")).toBe("geheim");
+  stream.end(bytes.subarray(-5));
+  expect([await input.line(), await input.line()]).toEqual(["für", undefined]);
+});
+
+test.for(["put k f\xfcr\n", "put k f\xc3"])("the invalid bytes of %j are refused", async (text) => {
+  const { stream, input } = terminal(false);
+  stream.end(Buffer.from(text, "latin1"));
+  await expect(input.line()).rejects.toThrow("the standard input is not valid UTF-8");
+});
+
+test("closing releases an input that has not ended", async () => {
+  const { stream, input } = terminal();
+  stream.write("last\n");
+  await input.line();
+  input.close();
+  expect(stream.destroyed).toBe(true);
+});

@@ -39,6 +39,7 @@ export const onClusterWithCode =
       return await action({ ...invocation, session, printer, input, log });
     } finally {
       session.close();
+      input.close();
     }
   };
 

@@ -1,3 +1,6 @@
+import { Transform, type TransformCallback } from "node:stream";
+import { decoderOf } from "../../../platform/text-encoding.ts";
+
 /** What the user types, or another program writes to the standard input. */
 export class Input {
   readonly #open: () => NodeJS.ReadStream;
@@ -27,16 +30,21 @@ export class Input {
     return Buffer.concat(chunks);
   }
 
-  /** Returns undefined at the end of the input. */
+  /** Returns undefined at the end of the input. Rejects if the input is no valid text. */
   async line(): Promise<string | undefined> {
     // A new reader would wait for an end that has passed, and the process would exit with 0.
     if (this.#lines === undefined && this.#stream.readableEnded) return undefined;
     const { createInterface } = await import("node:readline");
-    this.#lines ??= createInterface({ input: this.#stream, crlfDelay: Number.POSITIVE_INFINITY })[
+    this.#lines ??= createInterface({ input: this.#stream.pipe(decoding()), crlfDelay: Number.POSITIVE_INFINITY })[
       Symbol.asyncIterator
     ]();
     const { value, done } = await this.#lines.next();
     return done === true ? undefined : value;
+  }
+
+  /** A reader of lines would keep the process alive until the input ends. */
+  close(): void {
+    if (this.isReadByLine) this.#stream.destroy();
   }
 
   /** Asks for a password. A terminal does not show it. */
@@ -82,4 +90,24 @@ export class Input {
       this.#stream.resume();
     });
   }
+}
+
+/** Decodes the input like a text file, because it often is one. */
+function decoding(): Transform {
+  let decoder: ReturnType<typeof decoderOf> | undefined;
+  const decode = (bytes: Uint8Array, stream: boolean, done: TransformCallback): void => {
+    decoder ??= decoderOf(bytes, true);
+    let text: string;
+    try {
+      text = decoder.decode(bytes, { stream });
+    } catch {
+      done(new Error(`the standard input is not valid ${decoder.encoding.toUpperCase()}. Convert it to UTF-8`));
+      return;
+    }
+    done(null, text);
+  };
+  return new Transform({
+    transform: (bytes: Buffer, _, done) => decode(bytes, true, done),
+    flush: (done) => decode(new Uint8Array(), false, done),
+  });
 }
