@@ -59,6 +59,14 @@ test.for(["put k f\xfcr\n", "put k f\xc3"])("the invalid bytes of %j are refused
   await expect(input.line()).rejects.toThrow("the standard input is not valid UTF-8");
 });
 
+test("an error of the input rejects the next line", async () => {
+  const { stream, input } = terminal(false);
+  stream.write("first\n");
+  await input.line();
+  stream.destroy(new Error("read EIO"));
+  await expect(input.line()).rejects.toThrow("read EIO");
+});
+
 test("closing releases an input that has not ended", async () => {
   const { stream, input } = terminal();
   stream.write("last\n");

@@ -35,7 +35,7 @@ export class Input {
     // A new reader would wait for an end that has passed, and the process would exit with 0.
     if (this.#lines === undefined && this.#stream.readableEnded) return undefined;
     const { createInterface } = await import("node:readline");
-    this.#lines ??= createInterface({ input: this.#stream.pipe(decoding()), crlfDelay: Number.POSITIVE_INFINITY })[
+    this.#lines ??= createInterface({ input: decoded(this.#stream), crlfDelay: Number.POSITIVE_INFINITY })[
       Symbol.asyncIterator
     ]();
     const { value, done } = await this.#lines.next();
@@ -93,7 +93,7 @@ export class Input {
 }
 
 /** Decodes the input like a text file, because it often is one. */
-function decoding(): Transform {
+function decoded(input: NodeJS.ReadStream): Transform {
   let decoder: ReturnType<typeof decoderOf> | undefined;
   const decode = (bytes: Uint8Array, stream: boolean, done: TransformCallback): void => {
     decoder ??= decoderOf(bytes, true);
@@ -106,8 +106,10 @@ function decoding(): Transform {
     }
     done(null, text);
   };
-  return new Transform({
+  const output = new Transform({
     transform: (bytes: Buffer, _, done) => decode(bytes, true, done),
     flush: (done) => decode(new Uint8Array(), false, done),
   });
+  // `pipe` passes no error on.
+  return input.on("error", (error) => output.destroy(error)).pipe(output);
 }
