@@ -32,6 +32,7 @@ export const labelOf = ({ name, urls }: Pick<MemberRecord, "name" | "urls">): st
 /**
  * Whether the process runs a release from which no rolling upgrade is supported. Its answers still count, because it may have
  * data. But it gets no record and no order, and its cluster gets no replica.
+ * A process with `hasReplicaFlag` is recognized only once it runs Raft, so an empty one can still get a record.
  */
 export const isTooOld = ({ hasReplicaFlag, view }: Presence): boolean =>
   hasReplicaFlag === undefined || (view !== undefined && view.appliedIndex === undefined);
