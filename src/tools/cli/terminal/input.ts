@@ -1,5 +1,6 @@
 import { Transform, type TransformCallback } from "node:stream";
 import { decoderOf } from "../../../platform/text-encoding.ts";
+import { badArguments } from "../failure.ts";
 
 /** What the user types, or another program writes to the standard input. */
 export class Input {
@@ -101,7 +102,7 @@ function decoded(input: NodeJS.ReadStream): Transform {
     try {
       text = decoder.decode(bytes, { stream });
     } catch {
-      done(new Error(`the standard input is not valid ${decoder.encoding.toUpperCase()}. Convert it to UTF-8`));
+      done(badArguments(`the standard input is not valid ${decoder.encoding.toUpperCase()}. Convert it to UTF-8`));
       return;
     }
     done(null, text);
