@@ -12,27 +12,14 @@ import { machine } from "./machine.ts";
 import { prepareLoad } from "./peers/load.ts";
 import { chosenParts } from "./peers/parts.ts";
 import { storesOf, VERSIONS } from "./peers/stores.ts";
-import { NOT_MEASURED, originOf, sectionOf, withSection } from "./results-page.ts";
+import { withSection } from "./results-page.ts";
 
-/** Each program, and the minutes that it takes on two cores. The program of `comparison` writes its section itself. */
+/** Each program, and the minutes that it takes on two cores. */
 const SECTIONS = {
   production: ["production.ts --picture bench/production.svg", 10],
-  fleet: ["fleet.ts", 6],
+  fleet: ["fleet.ts", 3],
   peers: ["peers.ts --picture bench/peers.svg", 7],
-  everyday: ["everyday.ts", 6],
-  starts: ["starts.ts", 1.5],
-  commands: ["commands.ts --runs 50", 0.5],
-  "large-store": ["large-store.ts --keys 200000 large-values", 5],
-  "many-keys": ["large-store.ts --keys 1000000 start", 3],
-  comparison: ["main.ts --workload range-lin,list-keys,kubernetes --seconds 3 --warm-up 4 --out bench", 3.5],
-  greedy: ["crowd.ts --programs quorate,etcd --at leader puts txns big", 1.5],
-  outages: ["outages.ts --rounds 3 killed stopped paused", 1],
   situations: ["situations.ts --count 60 --save", 30],
-  restarts: ["restarts.ts --restarts 3", 1],
-  sites: ["sites.ts", 4],
-  paging: ["paging.ts", 4],
-  "key-files": ["key-files.ts", 2],
-  "large-requests": ["large-requests.ts delete", 1.5],
 } as const;
 const NAMES = Object.keys(SECTIONS) as (keyof typeof SECTIONS)[];
 /** A program that takes this much longer is ended, so that the others are still measured. */
@@ -40,17 +27,12 @@ const OVERTIME_MINUTES = 5;
 
 const USAGE = `usage: node --import tsx bench/figures.ts [SECTION...]
 
-Builds the single executable, installs the other stores and the Node of the release, and measures all of bench/results.md again, in about 80 minutes.
-Needs Linux, Go, Java, Maven, Python, 15 GB of disk and an idle machine. Exits with 1 if a program fails or misses its target, and its section says so.
+Builds the single executable, installs the other stores and the Node of the release, and measures all of bench/results.md again, in about an hour.
+Needs Linux, Go, Java, Maven, Python and an idle machine. Exits with 1 if a program fails, and its section says so.
 The sections are: ${NAMES.join(", ")}.
-Further words in the same argument go to the section's program, as in "everyday idle light".`;
+Further words in the same argument go to the section's program, as in "peers --rounds 1".`;
 
 const PAGE = join(root, "bench", "results.md");
-
-function write(section: string, figures: string): void {
-  const page = withSection(readFileSync(PAGE, "utf8"), section, figures);
-  writeFileSync(PAGE, withSection(page, "origin", originOf(page)));
-}
 
 function say(words: string): void {
   console.log(`== ${(process.uptime() / 60).toFixed(1)} min: ${words}`);
@@ -95,10 +77,11 @@ await runProgram(USAGE, async (interrupted) => {
   useExecutable();
   const etcd = unpack("etcd", VERSIONS.etcd);
   Object.assign(process.env, { ETCD_BIN: join(etcd, "etcd"), PATH: `${etcd}${delimiter}${process.env["PATH"]}` });
-  // A missing tool ends the run before the page changes.
-  if (names.has("peers")) storesOf(Object.keys(VERSIONS), undefined);
-  await prepareLoad(interrupted);
-  for (const name of names) write(name, NOT_MEASURED);
+  // A missing tool ends the run before anything is measured.
+  if (names.has("peers")) {
+    storesOf(Object.keys(VERSIONS), undefined);
+    await prepareLoad(interrupted);
+  }
   const failed: string[] = [];
   for (const name of names) {
     const [program, minutes] = SECTIONS[name];
@@ -108,10 +91,9 @@ await runProgram(USAGE, async (interrupted) => {
     const { output, code } = await run(command.split(" "), minutes + OVERTIME_MINUTES, interrupted);
     if (interrupted.aborted) break;
     if (code !== 0) failed.push(name);
-    const figures = name === "comparison" ? sectionOf(readFileSync(PAGE, "utf8"), name) : output;
-    write(name, `\`node ${command}\` ${origin}${code === 0 ? "" : `, exit code ${code}`}:\n\n${figures}\n`);
+    const figures = `\`node ${command}\` ${origin}${code === 0 ? "" : `, exit code ${code}`}:\n\n${output}\n`;
+    writeFileSync(PAGE, withSection(readFileSync(PAGE, "utf8"), name, figures));
   }
-  say(originOf(readFileSync(PAGE, "utf8")));
   if (failed.length > 0)
     console.error(`To repeat what has failed: node --import tsx bench/figures.ts ${failed.join(" ")}`);
   return exitCodeOf(interrupted) ?? Number(failed.length > 0);

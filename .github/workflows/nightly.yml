@@ -27,7 +27,5 @@ jobs:
       - run: npm run test:all
       - run: npm run test:release
         if: ${{ !cancelled() }}
-      - run: npm run bench -- --limits floods shutdown defragment algorithms
-        if: ${{ !cancelled() }}
       - run: npm run soak -- --minutes 60
         if: ${{ !cancelled() }}

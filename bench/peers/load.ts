@@ -9,8 +9,6 @@ import type { Running } from "./stores.ts";
 export interface Job {
   readonly clients: number;
   readonly seconds: number;
-  /** Between the starts of a client's requests. */
-  readonly intervalMs?: number;
 }
 
 /** Rejects if a request fails. */
@@ -22,8 +20,8 @@ const GRACE_SECONDS = 90;
 /** Go builds the program only if its source has changed. */
 export async function prepareLoad(signal: AbortSignal): Promise<Load> {
   const program = await buildGoProgram("steady", join(root, ".tools", "bench"));
-  return async ({ protocol, cluster: { endpoints } }, { clients, seconds, intervalMs = 0 }) => {
-    const flags = { protocol, endpoints, clients, duration: `${seconds}s`, interval: `${intervalMs}ms` };
+  return async ({ protocol, cluster: { endpoints } }, { clients, seconds }) => {
+    const flags = { protocol, endpoints, clients, duration: `${seconds}s` };
     const words = Object.entries(flags).map(([name, value]) => `-${name}=${value}`);
     const { stdout } = await promisify(execFile)(program, words, {
       signal,

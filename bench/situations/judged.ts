@@ -2,8 +2,8 @@
 import { join } from "node:path";
 import { readLines } from "../../test/chaos/events.ts";
 import type { ClientKind } from "../../test/chaos/situations/clients/client.ts";
-import { hasPassed, type Judgement, lineOf } from "../../test/chaos/situations/judge.ts";
-import { nameOf } from "../../test/chaos/situations/situation.ts";
+import { hasPassed, type Judgement } from "../../test/chaos/situations/judge.ts";
+import { nameOf, type Situation } from "../../test/chaos/situations/situation.ts";
 import { UsageError } from "../../test/support/harness.ts";
 
 export const JUDGEMENTS = "judgements.jsonl";
@@ -35,16 +35,35 @@ export function scoreOf(all: readonly Judged[]): string {
   return `Quorate beside etcd in ${all.length} situations: ${counts.join(", ")}.`;
 }
 
+/** Returns the victims and the duration of the fault. */
+export function labelsOf({ members, victims, lasts }: Situation): [string, string] {
+  const some = { leader: "leader", follower: "follower", two: "two", "two-followers": "2 followers", all: "all" }[
+    victims
+  ];
+  const duration = lasts === "good" ? "for good" : lasts === "flapping" ? lasts : `${lasts} s`;
+  return [members === 1 ? "only member" : `${some} of ${members}`, duration];
+}
+
+const listOf = (words: readonly string[]): string => [...new Set(words)].join(", ");
+
+function rowOf({ situation, verdict, above }: Judged): string {
+  const harms = listOf(above.map(({ harm }) => harm));
+  const users = listOf(above.map(({ subject }) => subject));
+  return `| ${[verdict, situation.fault, ...labelsOf(situation), harms, users, situation.seed].join(" | ")} |`;
+}
+
 export function summaryOf(all: readonly Judged[]): string {
-  const listed = all.filter((judged) => judged.verdict === "worse" || !hasPassed(judged));
+  const listed = all
+    .filter((judged) => judged.verdict === "worse" || !hasPassed(judged))
+    .sort((a, b) => a.situation.fault.localeCompare(b.situation.fault));
+  const head = ["| Verdict | Fault | Victims | Duration | Harms | Client and route | Seed |", `${"|---".repeat(7)}|`];
   return [
-    "![The verdict of each situation, by fault](situations.svg)",
+    ...new Set(all.map(({ origin, kinds }) => `${origin}. Clients: ${kinds.join(", ")}.`)),
     "",
     scoreOf(all),
     ...(all.every(hasPassed) ? ["Every fault took effect, and every history of Quorate is linearizable."] : []),
-    "[situations.jsonl](situations.jsonl) has the seed of each situation, and the harms that differ.",
     "",
-    ...new Set(all.map(({ origin, kinds }) => `- ${origin}. Clients: ${kinds.join(", ")}.`)),
-    ...listed.map((judged) => `- \`${lineOf(judged).replace(/\s+/g, " ")}\``),
+    "![The verdict of each situation, by fault](situations.svg)",
+    ...(listed.length > 0 ? ["", ...head, ...listed.map(rowOf)] : []),
   ].join("\n");
 }

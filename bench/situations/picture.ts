@@ -1,8 +1,7 @@
 /** Draws a tile for each situation, in one row for each fault. The colour of a tile is its verdict. */
 import { FAULT_NAMES } from "../../test/chaos/situations/faults.ts";
-import type { Situation } from "../../test/chaos/situations/situation.ts";
 import { text } from "../plot.ts";
-import { countOf, type Judged, VERDICTS, verdictsOf } from "./judged.ts";
+import { countOf, type Judged, labelsOf, VERDICTS, verdictsOf } from "./judged.ts";
 
 const MARGIN = 16;
 const LEFT = 124;
@@ -19,14 +18,6 @@ const LOOKS: Readonly<Record<Judged["verdict"], { fill: string; ink: string; sig
   wrong: { fill: INK, ink: "#ffffff", sign: "!" },
   invalid: { fill: "#f2d98c", ink: INK, sign: "?" },
 };
-
-function labelsOf({ members, victims, lasts }: Situation): [string, string] {
-  const some = { leader: "leader", follower: "follower", two: "two", "two-followers": "2 followers", all: "all" }[
-    victims
-  ];
-  const duration = lasts === "good" ? "for good" : lasts === "flapping" ? lasts : `${lasts} s`;
-  return [members === 1 ? "only member" : `${some} of ${members}`, duration];
-}
 
 function box(x: number, y: number, height: number, fill: string): string {
   return `<rect x="${x}" y="${y}" width="${TILE.width - TILE.gap}" height="${height - TILE.gap}" rx="3" fill="${fill}"/>`;

@@ -3,8 +3,7 @@ import { dirname, join } from "node:path";
 
 /** The flags that bin/quorate gives to Node, for callers that start it with `node` themselves. */
 export function engineFlags(program: string): string[] {
-  // Released versions, which the benchmarks start, take the version as an argument.
-  const flags = execFileSync(join(dirname(program), "engine-flags.sh"), [process.version], {
+  const flags = execFileSync(join(dirname(program), "engine-flags.sh"), {
     encoding: "utf8",
     env: { ...process.env, QUORATE_NODE: process.execPath },
   });

@@ -1,8 +1,8 @@
 /** The table of all tests: the tier, files, tools and cores of each suite. CONTRIBUTING.md says what each tier protects. */
 import type { Tool } from "../install/tools.ts";
 
-/** The suites of the tiers "bench" and "extra" run only when they are named. */
-export type Tier = "quick" | "ci" | "all" | "release" | "soak" | "bench" | "extra";
+/** The suites of the tier "extra" run only when they are named. */
+export type Tier = "quick" | "ci" | "all" | "release" | "soak" | "extra";
 
 export interface Suite {
   readonly tier: Tier;
@@ -40,7 +40,7 @@ export const SUITES: Readonly<Record<string, Suite>> = {
   tools: {
     tier: "ci",
     files: [
-      "{bench,chaos,embed,explore,oracle,patroni,scripts}/*",
+      "{chaos,embed,explore,oracle,patroni,scripts}/*",
       "simulator/*/*",
       // These are too slow for `npm test`, which has the rest of their folders.
       "tools/cli/{adopt,data-commands,channel,restore}",
@@ -183,9 +183,6 @@ export const SUITES: Readonly<Record<string, Suite>> = {
     cores: ALL_CORES,
   },
   endurance: { tier: "soak", rest: "*.soak", tools: [...CLUSTER, "age", "minio", "seaweedfs"], cores: 2 },
-
-  floods: { tier: "bench", command: "npm run bench -- --limits floods", cores: ALL_CORES },
-  limits: { tier: "bench", command: "npm run bench -- --limits shutdown defragment algorithms", cores: ALL_CORES },
 
   oracle: { tier: "extra", command: "node scripts/test/oracle.mjs", cores: ALL_CORES },
   permissions: { tier: "extra", command: "node --import tsx test/server/state/auth/main.ts", cores: ALL_CORES },

@@ -11,7 +11,7 @@ import { ApiClient } from "../support/client.ts";
 import type { MemberProcess } from "../support/cluster.ts";
 import type { MethodName } from "../support/every-method.ts";
 import { freePorts } from "../support/ports.ts";
-import { connectQuickly } from "../support/quick-client.ts";
+import { connectQuickly } from "../support/quick-client/calls.ts";
 import { createRandom, type Random } from "../support/random.ts";
 import { enableAuth, memberIdOf, PATIENCE } from "../support/requests.ts";
 import { DELETED_KEYS, HOT_KEY, KEYS, LARGE_LEASE, LONG_TTL, OTHER_LEASE, PASSWORD, USER } from "./contents.ts";

@@ -1,8 +1,6 @@
 /** The shapes of the replicated state. */
 import { randomBytes } from "node:crypto";
 import { status } from "@grpc/grpc-js";
-import { call } from "../../bench/call.ts";
-import type { Connection } from "../../bench/connection.ts";
 import { encode } from "../../proto/codec.ts";
 import { Compare, PutRequest } from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
@@ -10,7 +8,8 @@ import type { ApiClient, ServiceError } from "../support/client.ts";
 import type { MemberProcess } from "../support/cluster.ts";
 import { inParallel } from "../support/harness.ts";
 import { metricsOf, sumOf } from "../support/metrics.ts";
-import { callQuickly } from "../support/quick-client.ts";
+import { call, callQuickly } from "../support/quick-client/calls.ts";
+import type { Connection } from "../support/quick-client/connection.ts";
 import { deleteOp, PATIENCE, putOp } from "../support/requests.ts";
 import {
   DELETED_KEYS,

@@ -1,4 +1,4 @@
-/** Counts the steps of the index for keys with long histories. bench/limits/histories.ts measures their time. */
+/** Counts the steps of the index for keys with long histories. */
 import { describe, expect, test } from "vitest";
 import { Compaction } from "../../storage/mvcc/compaction.ts";
 import { gapAt } from "../../storage/mvcc/history.ts";

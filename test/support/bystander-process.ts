@@ -8,7 +8,7 @@ import { rpcs } from "../../proto/generated/services.ts";
 import type { BystanderPlan, Delay, Noticed, Watched } from "./bystander.ts";
 import { ApiClient } from "./client.ts";
 import { LeaseStream } from "./lease-stream.ts";
-import { connectQuickly } from "./quick-client.ts";
+import { connectQuickly } from "./quick-client/calls.ts";
 import { until } from "./until.ts";
 
 const TTL_SECONDS = 5;

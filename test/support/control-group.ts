@@ -52,12 +52,6 @@ export class ControlGroup {
     return this.#number("memory.stat", this.#isFirstVersion ? "rss" : "anon");
   }
 
-  /** What Kubernetes counts for a container: all memory that the group is charged, less the inactive file cache. */
-  get workingSetBytes(): number {
-    const used = readFileSync(this.#file(this.#isFirstVersion ? "memory.usage_in_bytes" : "memory.current"), "utf8");
-    return Number(used) - this.#number("memory.stat", "inactive_file");
-  }
-
   get kills(): number {
     return this.#number(this.#isFirstVersion ? "memory.oom_control" : "memory.events", "oom_kill");
   }

@@ -1,8 +1,8 @@
-import type { Connection } from "../../bench/connection.ts";
 import { decode, encode } from "../../proto/codec.ts";
 import { rpcs } from "../../proto/generated/services.ts";
 import { inParallel } from "./harness.ts";
-import { callQuickly } from "./quick-client.ts";
+import { callQuickly } from "./quick-client/calls.ts";
+import type { Connection } from "./quick-client/connection.ts";
 
 const PARALLEL_GRANTS = 250;
 const { path, request, response } = rpcs.LeaseLeaseKeepAlive;

@@ -1,4 +1,4 @@
-// The load of bench/restarts/load.ts with etcd's client. It has the same argument and output.
+// The load of test/e2e/replication/restarts/load.ts with etcd's client. It has the same argument and output.
 package main
 
 import (
@@ -74,13 +74,12 @@ func main() {
 		running.Add(1)
 		go func() {
 			defer running.Done()
-			for last := time.Now(); !isOver.Load(); time.Sleep(pause) {
+			for ; !isOver.Load(); time.Sleep(pause) {
 				ctx, cancel := context.WithTimeout(background, timeout)
 				if err := request(ctx); err != nil {
 					fmt.Printf("failed %s: %v\n", name, err)
 				} else {
-					fmt.Println(name, time.Since(last).Milliseconds())
-					last = time.Now()
+					fmt.Println(name)
 				}
 				cancel()
 			}

@@ -1,4 +1,4 @@
-// The clients of bench/peers.ts and bench/everyday.ts. They repeat a put until the time is over, and print a summary.
+// The clients of bench/peers.ts. They repeat a put until the time is over, and print a summary.
 // A failed request ends the program. This is a module of its own, so that the tests need no client of ZooKeeper or NATS.
 package main
 
@@ -55,7 +55,6 @@ func main() {
 	endpoints := flag.String("endpoints", "", "all members, with commas. The load goes to the leader")
 	clients := flag.Int("clients", 1, "")
 	duration := flag.Duration("duration", time.Minute, "")
-	interval := flag.Duration("interval", 0, "between the starts of a client's requests")
 	flag.Parse()
 	chosen, isKnown := protocols[*protocolName]
 	if !isKnown || *endpoints == "" || *clients < 1 {
@@ -78,7 +77,6 @@ func main() {
 				since := time.Now()
 				check(connections[i%len(connections)].put(fmt.Sprintf("/client-%d", i), noise(valueBytes)))
 				times[i] = append(times[i], time.Since(since))
-				time.Sleep(time.Duration(len(times[i]))**interval - time.Since(start))
 			}
 		})
 	}

@@ -1,13 +1,13 @@
 /**
- * Sends many requests at once, so that faults also meet long batches of entries and of reads. It uses the connection of
- * the benchmark, because grpc-js would need more processor time than the members.
+ * Sends many requests at once, so that faults also meet long batches of entries and of reads. It uses the quick
+ * client, because grpc-js would need more processor time than the members.
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { status } from "@grpc/grpc-js";
-import { Connection, OK } from "../../../bench/connection.ts";
 import { decode, encode } from "../../../proto/codec.ts";
 import { type Call, calls } from "../../simulator/calls.ts";
+import { Connection, OK } from "../../support/quick-client/connection.ts";
 import { now } from "../events.ts";
 import { KEYS } from "../history.ts";
 import type { Client } from "./client.ts";

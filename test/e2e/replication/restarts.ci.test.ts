@@ -1,9 +1,8 @@
 import { expect, test } from "vitest";
-import { roll } from "../../../bench/restarts/rolling.ts";
-import { quorate } from "../../support/cluster.ts";
 import { startForTest } from "../../support/fixtures.ts";
 import { freePort } from "../../support/ports.ts";
 import { until } from "../../support/until.ts";
+import { roll } from "./restarts/rolling.ts";
 
 test.each([
   // A restart forgets the token, and each running call then logs in. At the default cost, that takes seconds on a busy machine.
@@ -13,7 +12,7 @@ test.each([
   "graceful restarts fail no request of the client $client, and each put is applied and watched once",
   { timeout: 400_000 },
   async (kind) => {
-    const { puts, applied, events, failures } = await roll({ ...kind, binary: quorate, restarts: 4, pauseMs: 0 });
+    const { puts, applied, events, failures } = await roll(kind);
     expect({ failures, applied, events }).toEqual({ failures: [], applied: puts, events: puts });
   },
 );

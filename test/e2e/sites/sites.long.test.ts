@@ -1,6 +1,6 @@
 /**
  * Follows docs/sites.md with two distant sites and the files of `quorate certs`, which never change after the first start.
- * Each test continues the previous one. bench/sites.ts measures the moves and the failover.
+ * Each test continues the previous one.
  */
 import { readFile, rename, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";

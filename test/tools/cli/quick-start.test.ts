@@ -1,4 +1,4 @@
-/** Checks the reasons for which commands are quick, without measuring time. bench/commands.ts measures it. */
+/** Checks the reasons for which commands are quick, without measuring time. `npm run bench` measures it. */
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
 import { scriptedMember } from "../../client/scripted-member.ts";

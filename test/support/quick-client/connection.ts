@@ -4,7 +4,7 @@
  * that it uses. If the server violates the protocol, the connection and all its calls end with that reason.
  */
 import { connect as connectSocket, type Socket } from "node:net";
-import { ConnectionError, INITIAL } from "../src/server/client-port/rpc/http2/protocol.ts";
+import { ConnectionError, INITIAL } from "../../../src/server/client-port/rpc/http2/protocol.ts";
 import { type AnswerHeaders, AnswerHeadersReader } from "./answer-headers.ts";
 import {
   expectLength,
@@ -19,22 +19,18 @@ import {
   setting,
   uint32At,
 } from "./frames.ts";
-import { nowUs } from "./meter.ts";
 import { OpenStreams } from "./open-streams.ts";
 import { RequestHeaders } from "./request-headers.ts";
 
 /** gRPC's status 0 as it is written in trailers. */
 export const OK = "0";
 
-/**
- * Receives the events of a call. `atUs` (see `nowUs`) is the time at which the socket was read. Everything from one
- * read has the same time, so the processing of its first part does not delay the last.
- */
+/** Receives the events of a call. */
 export interface Receiver {
   /** One message of the response: the bytes from `start` to `end`. They are only valid during the call. */
-  message(bytes: Buffer, start: number, end: number, atUs: number): void;
+  message(bytes: Buffer, start: number, end: number): void;
   /** The last event. `status` is the number of gRPC, or a text if the call ended without one. */
-  ended(status: string, detail: string, atUs: number): void;
+  ended(status: string, detail: string): void;
 }
 
 const PREFACE = Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n");
@@ -46,7 +42,6 @@ const MAX_WINDOW = 2 ** 31 - 1;
 const STREAM_WINDOW = 16 << 20;
 const CONNECTION_WINDOW = 1 << 30;
 const MAX_HEADER_BLOCK = 64 << 10;
-const CANCEL = 8;
 
 interface Stream {
   readonly id: number;
@@ -82,8 +77,6 @@ export class Connection {
   #isClosed = false;
   #nextId = 1;
   #isReading = false;
-  /** The time of the current read. */
-  #readUs = 0;
   #flushIsDue = false;
   /** The beginning of an incomplete frame. */
   #rest = Buffer.allocUnsafeSlow(FRAME_BYTES + FRAME_HEADER + READ_BYTES);
@@ -149,14 +142,6 @@ export class Connection {
     if (stream !== undefined) this.#send(stream, message, false);
   }
 
-  /** Ends such a call at once. Its receiver gets no further events. */
-  cancel(id: number): void {
-    if (!this.#streams.delete(id)) return;
-    this.#out.frame(4, frame.rstStream, 0, id);
-    this.#out.uint32(CANCEL);
-    this.#flushSoon();
-  }
-
   close(): void {
     this.#fail("closed");
   }
@@ -179,7 +164,7 @@ export class Connection {
   #begin(path: string, receiver: Receiver): Stream | undefined {
     if (this.#failure === undefined && this.#nextId > MAX_WINDOW) this.#failure = "all stream ids were used";
     if (this.#failure !== undefined) {
-      receiver.ended(this.#failure, "", nowUs());
+      receiver.ended(this.#failure, "");
       return undefined;
     }
     const id = this.#nextId;
@@ -260,7 +245,6 @@ export class Connection {
 
   #read(buffer: Buffer, count: number): void {
     this.#isReading = true;
-    this.#readUs = nowUs();
     try {
       if (this.#restBytes === 0) this.#keep(buffer, this.#frames(buffer, count), count);
       else {
@@ -371,7 +355,7 @@ export class Connection {
       if (stream.partial === undefined) {
         const whole = left < MESSAGE_PREFIX ? MESSAGE_PREFIX : MESSAGE_PREFIX + messageLength(buffer, at);
         if (left >= whole) {
-          stream.receiver.message(buffer, at + MESSAGE_PREFIX, at + whole, this.#readUs);
+          stream.receiver.message(buffer, at + MESSAGE_PREFIX, at + whole);
           at += whole;
           continue;
         }
@@ -396,7 +380,7 @@ export class Connection {
       return;
     }
     stream.partial = undefined;
-    stream.receiver.message(partial, MESSAGE_PREFIX, partial.length, this.#readUs);
+    stream.receiver.message(partial, MESSAGE_PREFIX, partial.length);
   }
 
   #takeHeaders(buffer: Buffer, flags: number, id: number, frameStart: number, frameEnd: number): void {
@@ -439,7 +423,7 @@ export class Connection {
 
   #end(stream: Stream | undefined, status: string, detail: string): void {
     if (stream === undefined || !this.#streams.delete(stream.id)) return;
-    stream.receiver.ended(status, detail, this.#isReading ? this.#readUs : nowUs());
+    stream.receiver.ended(status, detail);
   }
 
   #takeSettings(buffer: Buffer, start: number, end: number): void {

@@ -2,8 +2,8 @@
  * Decodes the header blocks of one connection's responses. A server sends the same two blocks repeatedly. They are
  * decoded only once as long as the dynamic table does not change, which gives them their meaning.
  */
-import { type HeaderList, HpackDecoder } from "../src/server/client-port/rpc/http2/hpack-decoder.ts";
-import { ConnectionError, ErrorCode, INITIAL } from "../src/server/client-port/rpc/http2/protocol.ts";
+import { type HeaderList, HpackDecoder } from "../../../src/server/client-port/rpc/http2/hpack-decoder.ts";
+import { ConnectionError, ErrorCode, INITIAL } from "../../../src/server/client-port/rpc/http2/protocol.ts";
 
 /** Undefined fields are not in the block. */
 export interface AnswerHeaders {

@@ -1,4 +1,4 @@
-import { HpackEncoder } from "../src/server/client-port/rpc/http2/hpack-encoder.ts";
+import { HpackEncoder } from "../../../src/server/client-port/rpc/http2/hpack-encoder.ts";
 
 /**
  * Encodes the headers of the requests of one connection. The first request for a path contains all fields, which the

@@ -2,9 +2,9 @@ import { type ChildProcessByStdio, spawn } from "node:child_process";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import type { Readable, Writable } from "node:stream";
-import { root } from "../../test/support/cluster.ts";
-import { until } from "../../test/support/until.ts";
-import { buildGoProgram } from "../go-program.ts";
+import { buildGoProgram } from "../../../../bench/go-program.ts";
+import { root } from "../../../support/cluster.ts";
+import { until } from "../../../support/until.ts";
 import type { Settings } from "./load.ts";
 
 type Command = readonly [string, ...string[]];
@@ -20,8 +20,6 @@ export class LoadProcess {
   readonly failures: string[] = [];
   puts = 0;
   events = 0;
-  /** The longest time between two acknowledged puts of one writer. */
-  longestGapMs = 0;
   #version = 0;
   readonly #child: ChildProcessByStdio<Writable, Readable, null>;
 
@@ -35,10 +33,7 @@ export class LoadProcess {
       if (kind === "failed") this.failures.push(line);
       else if (kind === "event") this.events++;
       else if (kind === "version") this.#version = Number(number);
-      else if (kind === "put") {
-        this.puts++;
-        this.longestGapMs = Math.max(this.longestGapMs, Number(number));
-      }
+      else if (kind === "put") this.puts++;
     });
   }
 

@@ -1,30 +1,24 @@
-import { setTimeout as sleep } from "node:timers/promises";
-import { rpcs } from "../../proto/generated/services.ts";
-import { type Cluster, createCluster } from "../../test/support/cluster.ts";
-import { Certificates, createSecureCluster } from "../../test/support/secure-cluster.ts";
+import { rpcs } from "../../../../proto/generated/services.ts";
+import { type Cluster, createCluster, quorate } from "../../../support/cluster.ts";
+import { Certificates, createSecureCluster } from "../../../support/secure-cluster.ts";
 import { CLIENTS, LoadProcess } from "./load-process.ts";
 
 const WRITERS = 8;
+/** The first of every three is that of the leader. */
+const RESTARTS = 4;
 const PASSWORD = "secret";
 
 export interface Rolling {
-  readonly binary: string;
   readonly flags?: readonly string[];
   readonly client: keyof typeof CLIENTS;
   /** With TLS on all ports, and a login. */
   readonly isSecure: boolean;
-  /** The first of every three is that of the leader. */
-  readonly restarts: number;
-  /** Between a member's readiness and the next stop. */
-  readonly pauseMs: number;
 }
 
 /** Restarts the three members of a new cluster with SIGTERM, one at a time and under load. */
-export async function roll({ binary, flags = [], client, isSecure, restarts, pauseMs }: Rolling) {
+export async function roll({ flags = [], client, isSecure }: Rolling) {
   const tls = isSecure ? new Certificates() : undefined;
-  const cluster = await (tls
-    ? createSecureCluster(tls, [binary, binary, binary], flags)
-    : createCluster(3, flags, binary));
+  const cluster = await (tls ? createSecureCluster(tls, [quorate, quorate, quorate], flags) : createCluster(3, flags));
   let load: LoadProcess | undefined;
   try {
     const command = await CLIENTS[client](cluster.directory);
@@ -34,17 +28,14 @@ export async function roll({ binary, flags = [], client, isSecure, restarts, pau
     const certificates = tls?.files.directory;
     load = new LoadProcess(command, { endpoints, writers: WRITERS, certificates, password: PASSWORD });
     await load.morePuts(500);
-    const gapsMs = { leader: [] as number[], follower: [] as number[] };
-    for (let done = 0; done < restarts; done++) {
+    for (let done = 0; done < RESTARTS; done++) {
       const leader = await cluster.leader();
       const member = [leader, ...cluster.others(leader)][done % 3] ?? leader;
-      load.longestGapMs = 0;
       await cluster.restart([member], "SIGTERM");
-      await Promise.all([sleep(pauseMs), load.morePuts(100)]);
-      gapsMs[member === leader ? "leader" : "follower"].push(load.longestGapMs);
+      await load.morePuts(100);
     }
     const applied = await load.finish();
-    return { gapsMs, applied, puts: load.puts, events: load.events, failures: load.failures };
+    return { applied, puts: load.puts, events: load.events, failures: load.failures };
   } finally {
     load?.kill();
     await cluster.destroy();

@@ -2,7 +2,7 @@
  * Writers of one key, a reader, a watch and a lease, all on one client of Quorate's library. The argument is `Settings` as JSON.
  * The first input ends the requests, and the end of the input ends the process. It prints these lines:
  *
- *     put MS, get MS   a success, and the time since the previous one of the same writer or reader
+ *     put, get         a success
  *     event            of the watch
  *     failed TEXT      an error that the program gets
  *     version N        of the key, after the last request
@@ -11,7 +11,7 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { connect } from "../../src/client/client.ts";
+import { connect } from "../../../../src/client/client.ts";
 
 export interface Settings {
   readonly endpoints: readonly string[];
@@ -42,11 +42,10 @@ printEvents().catch((error: Error) => console.log(`failed watch: ${error.message
 
 let isOver = false;
 async function repeat(name: string, pauseMs: number, request: () => Promise<unknown>): Promise<void> {
-  for (let last = performance.now(); !isOver; await sleep(pauseMs)) {
+  for (; !isOver; await sleep(pauseMs)) {
     try {
       await request();
-      console.log(`${name} ${Math.floor(performance.now() - last)}`);
-      last = performance.now();
+      console.log(name);
     } catch (error) {
       console.log(`failed ${name}: ${(error as Error).message}`);
     }
