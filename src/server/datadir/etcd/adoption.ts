@@ -1,5 +1,5 @@
 /**
- * Turns the data directory of a stopped etcd into one of Quorate, which continues as the same member (docs/design.md).
+ * Turns the data directory of a stopped etcd into one of Quorate, which continues as the same member.
  *
  * The log stays as it is, because both programs write the same records. Only the state store is new (install.ts). It is built from
  * etcd's database. While `snap` is in place, etcd can start and continue, so Quorate only starts with another adoption. The
