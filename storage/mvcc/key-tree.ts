@@ -3,16 +3,19 @@ import { isLive, type KeyIndex, latestRevision } from "./key-index.ts";
 import { commonBytes, MAX_KEYS } from "./leaf-block.ts";
 import type { CountSlice, KeyVersion } from "./mvcc.ts";
 import { PackedLeaf } from "./packed-leaf.ts";
-import { addToTotals, adoptChildren, type SubtreeTotals } from "./subtree-totals.ts";
+import { addToTotals, adoptChildren, type InnerTotals } from "./subtree-totals.ts";
 
 /** A node with fewer entries is merged with a neighbour or gets some of its entries. */
 const MIN = MAX_KEYS / 4;
 
-interface Inner extends SubtreeTotals {
+interface Inner extends InnerTotals {
   /** The routing keys. Their indexes are unused. */
   readonly keys: PackedLeaf;
   readonly children: Node[];
 }
+
+/** So many lists of the same keys can be in progress at different revisions. This limits the memory of `pastCounts`. */
+const PAST_COUNTS = 64;
 
 const UNUSED: KeyIndex = { main: 0, sub: 0, createRevision: 0, version: 0 };
 
@@ -131,29 +134,34 @@ export class KeyTree {
 
   /**
    * Counts the keys with from <= key < to that exist at the revision. It looks at single keys only in the two outer leaves, and
-   * in leaves where a key was created or deleted after the revision. It stops after `maxKeys` of those, and returns the key
-   * with which to continue.
+   * in leaves where a key was created or deleted after the revision. A later count at that revision only does so near its bounds.
+   * It stops after `maxKeys` of those, and returns the key with which to continue. It finishes a parent of leaves that is
+   * wholly in the range.
    */
   countVisible(from: string, to: string | undefined, revision: number, maxKeys: number): CountSlice {
     let count = 0;
     let seen = 0;
-    let next: string | undefined;
-    cover(this.#root, from, to, {
+    const countLeaf = (leaf: Node): number | undefined => {
+      if (!(leaf instanceof PackedLeaf) || leaf.changedAt <= revision) return knownCount(leaf, revision);
+      seen += leaf.count;
+      return leaf.countVisible(0, leaf.count, revision);
+    };
+    const next = cover(this.#root, from, to, {
+      isSpent: () => seen >= maxKeys,
       takesWhole(node) {
-        if (node.changedAt > revision) return false;
-        count += node.live;
-        return true;
+        const whole = knownCount(node, revision) ?? sumOfChildren(node, revision, countLeaf);
+        count += whole ?? 0;
+        return whole !== undefined;
       },
       acceptPart(leaf, first, end) {
         if (leaf.changedAt <= revision && leaf.live === leaf.count) {
           count += end - first;
-          return true;
+          return undefined;
         }
         const until = Math.min(end, first + maxKeys - seen);
         count += leaf.countVisible(first, until, revision);
         seen += until - first;
-        if (until < end) next = leaf.keyAt(until);
-        return next === undefined;
+        return until < end ? leaf.keyAt(until) : undefined;
       },
     });
     return { count, seen, next };
@@ -163,13 +171,14 @@ export class KeyTree {
   countAll(from: string, to: string | undefined): number {
     let count = 0;
     cover(this.#root, from, to, {
+      isSpent: () => false,
       takesWhole(node) {
         count += node.count;
         return true;
       },
       acceptPart(_, first, end) {
         count += end - first;
-        return true;
+        return undefined;
       },
     });
     return count;
@@ -210,26 +219,59 @@ class TreeEntry {
 }
 
 interface Coverer {
+  /** Whether to stop before the next node. */
+  isSpent(): boolean;
   /** Is offered a node whose keys are all in the range. Returns false to get its children or its keys instead. */
   takesWhole(node: Node): boolean;
-  /** Gets the keys `first` to `end` - 1 of a leaf. Returns false to stop. */
-  acceptPart(leaf: PackedLeaf, first: number, end: number): boolean;
+  /** Gets the keys `first` to `end` - 1 of a leaf. Returns a key to stop before it. */
+  acceptPart(leaf: PackedLeaf, first: number, end: number): string | undefined;
 }
 
-/** Passes a range on in ascending order, as few large nodes. An undefined bound is outside the node. Returns false if stopped. */
-function cover(node: Node, from: string | undefined, to: string | undefined, coverer: Coverer): boolean {
-  if (from === undefined && to === undefined && coverer.takesWhole(node)) return true;
+/**
+ * Passes a range on in ascending order, as few large nodes. An undefined bound is outside the node. If it stops early, it returns
+ * the key with which to continue.
+ */
+function cover(node: Node, from: string | undefined, to: string | undefined, coverer: Coverer): string | undefined {
+  if (from === undefined && to === undefined && coverer.takesWhole(node)) return undefined;
   if (node instanceof PackedLeaf) {
     const first = from === undefined ? 0 : node.lowerBound(from);
     return coverer.acceptPart(node, first, to === undefined ? node.count : Math.max(first, node.lowerBound(to)));
   }
-  const first = from === undefined ? 0 : childFor(node.keys, from);
+  const found = from === undefined ? -1 : node.keys.find(from);
+  const first = found < 0 ? -1 - found : found + 1;
+  // A range that begins with a routing key, as after a stop, has the whole child.
+  const firstFrom = found < 0 ? from : undefined;
   const last = to === undefined ? node.children.length - 1 : childFor(node.keys, to);
   for (let at = first; at <= last; at++) {
+    if (at > first && coverer.isSpent()) return node.keys.keyAt(at - 1);
     const child = node.children[at] as Node;
-    if (!cover(child, at === first ? from : undefined, at === last ? to : undefined, coverer)) return false;
+    const next = cover(child, at === first ? firstFrom : undefined, at === last ? to : undefined, coverer);
+    if (next !== undefined) return next;
   }
-  return true;
+  return undefined;
+}
+
+/** Returns the number of keys of a node at the revision, if that needs no look at single keys. */
+function knownCount(node: Node, revision: number): number | undefined {
+  if (node.changedAt <= revision) return node.live;
+  if (node instanceof PackedLeaf) return undefined;
+  return node.pastCounts?.get(revision) ?? sumOfChildren(node, revision, knownCount);
+}
+
+/** If `countOf` has a result for all children, returns their sum and keeps it in `pastCounts`. */
+function sumOfChildren(node: Node, revision: number, countOf: typeof knownCount): number | undefined {
+  if (node instanceof PackedLeaf) return undefined;
+  let sum = 0;
+  for (const child of node.children) {
+    const count = countOf(child, revision);
+    if (count === undefined) return undefined;
+    sum += count;
+  }
+  node.pastCounts ??= new Map();
+  const [oldest] = node.pastCounts.keys();
+  if (node.pastCounts.size === PAST_COUNTS) node.pastCounts.delete(oldest as number);
+  node.pastCounts.set(revision, sum);
+  return sum;
 }
 
 /** Updates the totals for a key that the leaf is about to get (1) or to lose (-1). The leaf keeps its own `count`. */
@@ -241,7 +283,7 @@ function noteKey(leaf: PackedLeaf, count: 1 | -1, index: KeyIndex): void {
 }
 
 function newInner(keys: PackedLeaf, children: Node[]): Inner {
-  const inner: Inner = { keys, children, parent: undefined, count: 0, live: 0, changedAt: 0 };
+  const inner: Inner = { keys, children, parent: undefined, count: 0, live: 0, changedAt: 0, pastCounts: undefined };
   adoptChildren(inner);
   return inner;
 }

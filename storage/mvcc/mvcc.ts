@@ -124,7 +124,10 @@ export interface Mvcc {
   ): string | undefined;
   /** The keys of the index that all visits and counts of ranges have looked at so far. */
   readonly visitedKeys: number;
-  /** Takes logarithmic time, plus a constant for each key of the range that was created or deleted after `revision`. */
+  /**
+   * Takes logarithmic time. The first count at a revision adds a constant for each key of the range that was created or deleted
+   * after it.
+   */
   count(key: string, end: string, revision: number): number;
   /** Counts keys in slices, like `visit`, because one request can delete millions of keys after `revision`. */
   countSlice(key: string, end: string, revision: number, maxEntries: number): CountSlice;

@@ -12,6 +12,15 @@ export interface SubtreeTotals {
   changedAt: number;
 }
 
+export interface InnerTotals extends SubtreeTotals {
+  readonly children: readonly SubtreeTotals[];
+  /**
+   * The number of keys at some revisions before `changedAt`. Each page of a list counts the rest of its range, which would take
+   * quadratic time without these. They stay true while keys are put, deleted and compacted, but not when keys move to another node.
+   */
+  pastCounts: Map<number, number> | undefined;
+}
+
 /** Adds to the totals of a node and of all nodes above it. */
 export function addToTotals(first: SubtreeTotals | undefined, count: number, live: number, changedAt: number): void {
   for (let node = first; node !== undefined; node = node.parent) {
@@ -22,7 +31,8 @@ export function addToTotals(first: SubtreeTotals | undefined, count: number, liv
 }
 
 /** Makes the node the parent of its children, and computes its totals from theirs. */
-export function adoptChildren(node: SubtreeTotals & { readonly children: readonly SubtreeTotals[] }): void {
+export function adoptChildren(node: InnerTotals): void {
+  node.pastCounts = undefined;
   node.count = 0;
   node.live = 0;
   node.changedAt = 0;

@@ -65,7 +65,8 @@ function startSlicedCount(random: Random, naive: NaiveCounter): () => boolean {
   return () => {
     const maxKeys = random.pick([1, 50, 2_000]);
     const { count, seen, next } = mvcc.countSlice(key, end, revision, maxKeys);
-    expect(seen).toBeLessThanOrEqual(maxKeys);
+    // A slice finishes a parent of leaves that it has begun.
+    expect(seen).toBeLessThan(maxKeys + LEAF_KEYS ** 2);
     total += count;
     key = next ?? key;
     if (next !== undefined) return false;
@@ -100,6 +101,28 @@ test.each(effort([1, 2], [1, 2, 3, 4, 5, 6, 7, 8, 9, 10]))(
   },
   120_000,
 );
+
+test("R-5: counts at an old revision stay exact while the tree grows and shrinks", () => {
+  const numbers = Array.from({ length: 3 * KEYS }, (_, number) => number);
+  const putAll = (suffix: string) =>
+    change(() => {
+      for (const number of numbers) mvcc.put(keyOf(number) + suffix, VALUE, 0n);
+    });
+  putAll("gone");
+  del(keyOf(0), "\0");
+  putAll("");
+  const revision = mvcc.currentRevision;
+  const check = () => {
+    for (let from = 0; from < numbers.length; from += 1_000)
+      agree(mvcc.count(keyOf(from), "\0", revision), numbers.length - from);
+  };
+  del(keyOf(0), "\0");
+  check();
+  mvcc.compact(revision);
+  while (!mvcc.compactSlice(5_000)) check();
+  putAll("new");
+  check();
+});
 
 test("a count looks only at leaves in which a key was created or deleted since its revision", async () => {
   const putAll = () => {
