@@ -9,7 +9,7 @@ import { buildGoProgram } from "./go-program.ts";
 import { machine } from "./machine.ts";
 import type { Store } from "./peers/stores.ts";
 import { less, Table } from "./peers/table.ts";
-import { rsaCertificates, STORE_OPTIONS, STORE_USAGE, storesWithTls } from "./production/cluster.ts";
+import { rsaCertificates, STORE_OPTIONS, STORE_USAGE, chosenStores } from "./production/cluster.ts";
 
 const USAGE = `usage: node --import tsx bench/fleet.ts [options]
 
@@ -81,7 +81,7 @@ await runProgram(USAGE, async (interrupted) => {
   const here = machine(tmpdir());
   const certificates = rsaCertificates();
   try {
-    const stores = storesWithTls(certificates, storeChoice);
+    const stores = chosenStores(storeChoice, certificates);
     const program = await buildGoProgram("fleet", join(root, ".tools", "bench"));
     const setup = { program, certificates: certificates.files.directory, size, limit };
     const table = new Table(stores);

@@ -4,7 +4,7 @@ import { promisify } from "node:util";
 
 /** Builds a load of go/, which uses etcd's client, in `directory`. Returns the path of the program. */
 export async function buildGoProgram(
-  name: "driven" | "fleet" | "production" | "restarts" | "slowdisk" | "steady",
+  name: "driven" | "fleet" | "requests" | "restarts" | "slowdisk" | "steady",
   directory: string,
 ): Promise<string> {
   const program = join(directory, name);

@@ -5,8 +5,10 @@ export interface Row {
   readonly better: "more" | "less";
 }
 
-interface LastColumn {
+export interface LastColumn {
   readonly title: string;
+  /** Text is aligned to the left. */
+  readonly isText?: boolean;
   cellOf(row: Row): string;
 }
 
@@ -46,12 +48,15 @@ export class Table {
     return this.#rows.get(about)?.columns.map(median) ?? [];
   }
 
-  markdown(last = this.#ratios()): string {
-    const head = ["", ...this.titles, last.title];
-    const rows = [...this.#rows.values()].map((row) => [row.about, ...row.columns.map(cellOf), last.cellOf(row)]);
-    const lines = [head, head.map((_, i) => (i === 0 ? "---" : "--:")), ...rows].map(
-      (cells) => `| ${cells.join(" | ")} |`,
-    );
+  markdown(last: readonly LastColumn[] = [this.#ratios()]): string {
+    const head = ["", ...this.titles, ...last.map(({ title }) => title)];
+    const rows = [...this.#rows.values()].map((row) => [
+      row.about,
+      ...row.columns.map(cellOf),
+      ...last.map((column) => column.cellOf(row)),
+    ]);
+    const rules = ["---", ...this.titles.map(() => "--:"), ...last.map(({ isText }) => (isText ? "---" : "--:"))];
+    const lines = [head, rules, ...rows].map((cells) => `| ${cells.join(" | ")} |`);
     return [lines.join("\n"), ...this.#notes].join("\n\n");
   }
 

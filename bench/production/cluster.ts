@@ -1,5 +1,5 @@
 import { generateKeyPairSync } from "node:crypto";
-import type { Cluster } from "../../test/support/cluster.ts";
+import { type Cluster, createCluster } from "../../test/support/cluster.ts";
 import { authority, craft, places, uses } from "../../test/support/crafted.ts";
 import { freePorts } from "../../test/support/ports.ts";
 import { Certificates, createSecureCluster } from "../../test/support/secure-cluster.ts";
@@ -17,7 +17,7 @@ export const STORE_USAGE = `  --stores NAME,...  of etcd and quorate (both)
   --versus CHECKOUT  also measure another built checkout of Quorate
   --quorate-flags="..."  flags for the members of this checkout, but not for those of --versus`;
 
-interface StoreChoice {
+export interface StoreChoice {
   readonly stores: string;
   readonly versus?: string | undefined;
   readonly "quorate-flags": string;
@@ -26,9 +26,12 @@ interface StoreChoice {
 const FLAGS = [
   // etcd would log each slow request, and each client that leaves during its handshake.
   "--log-level=error",
-  // No client compacts, so a fast machine would reach the default quota.
+  // A fast machine would reach the default quota before the next compaction.
   `--quota-backend-bytes=${8 * 2 ** 30}`,
 ];
+
+/** With TLS on a shared port, etcd passes gRPC through Go's slower HTTP server, and advises against that. */
+const HTTP_FLAG = "--listen-client-http-urls=";
 
 /** The files have RSA keys of 2,048 bits, as those of kubeadm do. The kind of key determines the cost of a handshake. */
 export function rsaCertificates(): Certificates {
@@ -46,23 +49,35 @@ export function rsaCertificates(): Certificates {
   return certificates;
 }
 
-export function storesWithTls(certificates: Certificates, choice: StoreChoice): Store[] {
+/** Without certificates, the members use no TLS. */
+export function chosenStores(choice: StoreChoice, certificates?: Certificates): Store[] {
   // The members run on the Node that the output names.
   process.env["QUORATE_NODE"] = process.execPath;
   const names = [...chosenParts(choice.stores.split(","), ["etcd", "quorate"])];
   const quorateFlags = choice["quorate-flags"].match(/\S+/g) ?? [];
-  return storesOf(names, choice.versus, (binary, flags) => startWithTls(certificates, binary, flags), quorateFlags);
+  return storesOf(names, choice.versus, (binary, flags) => start(certificates, binary, flags), quorateFlags);
 }
 
-/** Starts three members that require certificates from clients and peers. */
-async function startWithTls(certificates: Certificates, binary: string, flags: readonly string[]): Promise<Cluster> {
+export const httpUrlsOf = ({ members }: Cluster): string[] =>
+  members.flatMap(({ flags }) =>
+    flags.filter((flag) => flag.startsWith(HTTP_FLAG)).map((flag) => flag.slice(HTTP_FLAG.length)),
+  );
+
+/** Starts three members. With certificates, they require them from clients and peers. */
+async function start(
+  certificates: Certificates | undefined,
+  binary: string,
+  flags: readonly string[],
+): Promise<Cluster> {
   const httpPorts = await freePorts(3);
-  const cluster = await createSecureCluster(certificates, [binary, binary, binary], (position) => [
+  const flagsOf = (position: number) => [
     ...FLAGS,
-    // With TLS on a shared port, etcd passes gRPC through Go's slower HTTP server, and advises against that.
-    `--listen-client-http-urls=https://127.0.0.1:${httpPorts[position]}`,
+    `${HTTP_FLAG}${certificates ? "https" : "http"}://127.0.0.1:${httpPorts[position]}`,
     ...flags,
-  ]);
+  ];
+  const cluster = certificates
+    ? await createSecureCluster(certificates, [binary, binary, binary], flagsOf)
+    : await createCluster(3, (place, all) => flagsOf(all.indexOf(place)), binary);
   try {
     // `cluster.start` would wait for a line that the members do not log at this level.
     for (const member of cluster.members) member.start();

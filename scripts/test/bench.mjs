@@ -1,16 +1,13 @@
-/** `npm run bench`: installs the build and the tools that bench/main.ts or bench/limits.ts needs, and starts it. */
-import { ensure, ensureTools, runToItsEnd, say } from "../ensure.mjs";
+/** `npm run bench`: installs the packages and the Node that ships, builds with that Node, and starts bench/requests.ts. */
+import { delimiter, join } from "node:path";
+import { ensurePackages, ensureTools, root, run, runToItsEnd } from "../ensure.mjs";
 
-ensure();
 const words = process.argv.slice(2);
-if (words.includes("--limits")) {
-  const names = words.filter((word) => word !== "--limits");
-  for (const [name, tool] of Object.entries({ distance: "any etcd", report: "chromium" })) {
-    if (names.length === 0 || names.includes(name)) await ensureTools([tool], say);
-  }
-  runToItsEnd(process.execPath, ["--import", "tsx", "bench/limits.ts", ...names]);
-} else {
-  // bench/main.ts knows whether this run needs etcd.
-  if (!words.includes("--help")) await ensureTools(["any etcd"], say);
-  runToItsEnd(process.execPath, ["--import", "tsx", "bench/main.ts", ...words]);
+ensurePackages();
+if (!words.includes("--help")) {
+  await ensureTools(["shipped node", "newest etcd"]);
+  // The installer of etcd has unpacked Go there, if the machine has none.
+  process.env.PATH += `${delimiter}${join(root, ".tools/go/usr/lib/go-1.24/bin")}`;
+  run("node", ["--input-type=module", "--eval", "(await import('./scripts/ensure.mjs')).build()"]);
 }
+runToItsEnd("node", ["--import", "tsx", "bench/requests.ts", ...words]);

@@ -15,13 +15,15 @@ by that of Quorate's busiest main thread. An etcd that scaled perfectly would dr
 export function coresMarkdown(busiest: Table, stores: readonly { isQuorate: boolean }[]): string {
   const etcdColumn = stores.findIndex(({ isQuorate }) => !isQuorate);
   const quorateColumn = stores.findLastIndex(({ isQuorate }) => isQuorate);
-  const table = busiest.markdown({
-    title: "Cores (calculated)",
-    cellOf(row) {
-      const medians = busiest.medians(row);
-      const [etcd, quorate] = [medians[etcdColumn], medians[quorateColumn]];
-      return etcd && quorate ? (etcd / quorate).toFixed(1) : "–";
+  const table = busiest.markdown([
+    {
+      title: "Cores (calculated)",
+      cellOf(row) {
+        const medians = busiest.medians(row);
+        const [etcd, quorate] = [medians[etcdColumn], medians[quorateColumn]];
+        return etcd && quorate ? (etcd / quorate).toFixed(1) : "–";
+      },
     },
-  });
+  ]);
   return `${EXPLANATION}\n\n${table}`;
 }

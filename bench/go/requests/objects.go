@@ -4,8 +4,6 @@ import (
 	"encoding/binary"
 	"fmt"
 	"log"
-	"math/rand/v2"
-	"slices"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	etcd "go.etcd.io/etcd/client/v3"
@@ -14,15 +12,6 @@ import (
 const objectPrefix, objectCount, objectBytes = "/registry/pods/", 5000, 3000
 
 func keyOf(object int) string { return fmt.Sprintf("%s%05d", objectPrefix, object) }
-
-func randomLetters(length int) []byte {
-	const alphabet = "abcdefghijklmnopqrstuvwxyz"
-	var value []byte
-	for range length {
-		value = append(value, alphabet[rand.N(len(alphabet))])
-	}
-	return value
-}
 
 // A value begins with the number of its object and its version, so a reader notices a wrong value or a lost update.
 func stampOf(object int, version int64) uint64 { return uint64(object)<<32 | uint64(version) }
@@ -51,17 +40,10 @@ func readObject(client *etcd.Client, object int) *mvccpb.KeyValue {
 	return pairs[0]
 }
 
-// createObjects does nothing if an earlier turn has created them.
-func createObjects(client *etcd.Client) {
-	const putsPerTxn = 100
-	if must(client.Get(ctx, keyOf(0))).Count > 0 {
-		return
+func objects() []pair {
+	random, pairs := newRandom(objectCount), make([]pair, objectCount)
+	for object := range pairs {
+		pairs[object] = pair{[]byte(keyOf(object)), []byte(stamped(letters(random, objectBytes), object, 1))}
 	}
-	puts := make([]etcd.Op, objectCount)
-	for object := range puts {
-		puts[object] = etcd.OpPut(keyOf(object), stamped(randomLetters(objectBytes), object, 1))
-	}
-	for batch := range slices.Chunk(puts, putsPerTxn) {
-		must(client.Txn(ctx).Then(batch...).Commit())
-	}
+	return pairs
 }
