@@ -9,7 +9,7 @@ import { buildGoProgram } from "./go-program.ts";
 import { machine } from "./machine.ts";
 import type { Store } from "./peers/stores.ts";
 import { less, Table } from "./peers/table.ts";
-import { rsaCertificates, STORE_OPTIONS, STORE_USAGE, chosenStores } from "./production/cluster.ts";
+import { chosenStores, rsaCertificates, STORE_OPTIONS, STORE_USAGE } from "./production/cluster.ts";
 
 const USAGE = `usage: node --import tsx bench/fleet.ts [options]
 

@@ -136,7 +136,7 @@ async function turn(operations: readonly Operation[], seconds: number): Promise<
 
 /** Reads without either library. */
 async function storedPairs(cluster: Cluster): Promise<Pair[]> {
-  const { kvs } = await cluster.client().unary(rpcs.KVRange, { key: KEYS, rangeEnd: END_OF_KEYS });
+  const { kvs } = await cluster.client().unary(rpcs.KVRange, { key: KEYS, rangeEnd: Buffer.from(END_OF_KEYS) });
   const textOf = (bytes: Uint8Array) => Buffer.from(bytes).toString();
   return kvs.map((encoded) => decode(KeyValue, encoded)).map(({ key, value }) => [textOf(key), textOf(value)]);
 }
@@ -147,7 +147,7 @@ async function open(
   count: number,
   workload: Workload,
 ): Promise<Callers> {
-    const endpoints = cluster.endpoints.map((endpoint) => `http://${endpoint}`);
+  const endpoints = cluster.endpoints.map((endpoint) => `http://${endpoint}`);
   const pairs = await storedPairs(cluster);
   const client = isQuorate ? quorateClient(endpoints, checkout) : etcd3Client(endpoints);
   let position = 0;

@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	etcd "go.etcd.io/etcd/client/v3"
 )
 
@@ -112,8 +113,9 @@ func reset() {
 		running.Go(func() { must(client.Revoke(ctx, lease.ID)) })
 	}
 	running.Wait()
-	// A compaction needs a new revision.
-	must(client.Put(ctx, scratch, ""))
 	revision := must(client.Delete(ctx, scratch, etcd.WithPrefix())).Header.Revision
-	must(client.Compact(ctx, revision, etcd.WithCompactPhysical()))
+	// The revision is already compacted if the row has written nothing.
+	if _, err := client.Compact(ctx, revision, etcd.WithCompactPhysical()); err != rpctypes.ErrCompacted {
+		check(err)
+	}
 }
