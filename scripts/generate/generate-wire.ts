@@ -1,6 +1,6 @@
 /**
- * Writes proto/generated/<package>.ts (types and codecs), proto/generated/services.ts (every RPC) and
- * proto/generated/json-fields.ts (the messages of the RPCs as the JSON gateway sees them) from proto/*.proto.
+ * Writes these files of proto/generated from proto/*.proto: <package>.ts (types and codecs), services.ts (every RPC),
+ * json-fields.ts (the messages of the RPCs as the JSON gateway reads them) and json-encoders.ts (how it writes them).
  *
  *   npm run generate         write the files
  *   npm run generate -- --check   exit 1 if they differ from what is there
@@ -11,6 +11,8 @@ import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import protobuf from "protobufjs";
 import { writeGenerated } from "./generated-file.ts";
+import { emitJsonEncoders } from "./json-encoders.ts";
+import { camel, namespace, packageOf, pascal, typeNameOf } from "./wire-names.ts";
 
 const root = join(dirname(fileURLToPath(import.meta.url)), "..", "..");
 const protoDir = join(root, "proto");
@@ -34,16 +36,6 @@ interface Field {
   readonly packed: boolean;
   readonly always: boolean;
   readonly oneof: string | undefined;
-}
-
-function camel(name: string): string {
-  const joined = name.replace(/_([a-zA-Z])/g, (_, c: string) => c.toUpperCase());
-  return /^[A-Z]+$/.test(joined) ? joined : joined.charAt(0).toLowerCase() + joined.slice(1);
-}
-
-function pascal(name: string): string {
-  const joined = camel(name);
-  return joined.charAt(0).toUpperCase() + joined.slice(1);
 }
 
 /** `reader` is a method of Reader. `codec` is the end of the names of the functions size... and write... in proto/codec.ts. */
@@ -98,14 +90,6 @@ function kindOf(field: protobuf.Field, pkg: string): Kind {
     size: (v) => `sizeDelimited(${named("size")}(${v}))`,
     write: (v) => `at = writeUint(${named("size")}(${v}), out, at);\n  at = ${named("write")}(${v}, out, at);`,
   };
-}
-
-function packageOf(object: protobuf.ReflectionObject): string {
-  return (object.parent?.fullName ?? "").replace(/^\./, "");
-}
-
-function namespace(pkg: string): string {
-  return pkg === "grpc.health.v1" ? "health" : pkg;
 }
 
 function notZero({ ts, zero }: Kind, v: string): string {
@@ -338,10 +322,6 @@ function servicesOf(ns: protobuf.NamespaceBase): protobuf.Service[] {
   });
 }
 
-function typeNameOf(type: protobuf.Type): string {
-  return `${namespace(packageOf(type))}.${pascal(type.name)}`;
-}
-
 function jsonFieldOf(field: protobuf.Field): object {
   const { resolvedType, options } = field;
   const as = options?.["(as)"] as string | undefined;
@@ -417,6 +397,7 @@ function emitService(service: protobuf.Service, pkg: string): void {
 
 visit(pbRoot, "");
 files.set("json-fields.ts", emitJsonFields());
+files.set("json-encoders.ts", HEADER + emitJsonEncoders(servicesOf(pbRoot)));
 files.set(
   "services.ts",
   `${HEADER}${[...rpcImports]

@@ -84,7 +84,7 @@ export async function respond(
   exchange.end();
 }
 
-/** Converting a chunk takes about a slice. A write to a fast client ends within the turn, so it is no pause by itself. */
+/** Converting a chunk takes up to a slice. A write to a fast client ends within the turn, so it is no pause by itself. */
 export async function writeChunks(exchange: Exchange, chunks: Iterable<string>, lane?: Lane): Promise<void> {
   for (const chunk of chunks) {
     lane?.charge((SLICE_WORK * chunk.length) / CHUNK_CHARS);
