@@ -1,5 +1,5 @@
 import { promisify } from "node:util";
-import { gzip } from "node:zlib";
+import { constants, gzip } from "node:zlib";
 import { messageOf } from "../../../storage/is-error.ts";
 import { type CallLimits, limitsOf } from "../../api/call-limits.ts";
 import { CONDITION_PATH } from "../../api/condition.ts";
@@ -47,8 +47,8 @@ export interface RouteOptions {
 
 const METHOD_NOT_ALLOWED = { status: 405, headers: { ...TEXT_HEADERS, allow: "GET" }, body: "Method Not Allowed\n" };
 const METRICS = "/metrics";
-/** Runs in another thread. The metrics become a tenth as long. */
-const compress = promisify<string, Buffer>(gzip);
+/** Runs in another thread. The metrics become a tenth as long, also at the fastest level. */
+const compress = (text: string): Promise<Buffer> => promisify(gzip)(text, { level: constants.Z_BEST_SPEED });
 
 /** Creates the handler for the plain HTTP endpoints of the client port: /version, /health, /livez and /readyz. */
 export function createRoutes(server: Server, options: RouteOptions): PlainHandler {
@@ -96,7 +96,7 @@ export function withState(
   return async (request, gone) => {
     const [path] = splitTarget(request.target);
     if (path === `${METRICS}/state`)
-      return { status: 200, headers: { "content-type": METRICS_TYPE }, body: await page.registry.metrics() };
+      return { status: 200, headers: { "content-type": METRICS_TYPE }, body: page.text() };
     if (path === CONDITION_PATH) return jsonAnswer(conditionOf(state, server));
     const source = path === SOURCE_PAGE ? describe?.() : undefined;
     if (source !== undefined) return jsonAnswer(withoutUrls(source));

@@ -20,7 +20,7 @@ const STATUS: ArchiveStatus = { lagMs: 3_000, intervalMs: 5_000, content, verifi
 async function pageOf(changes: Partial<ArchiveStatus> = {}): Promise<string> {
   const page = new MetricPage();
   addArchiveMetrics(page, () => ({ ...STATUS, ...changes }), new Observer());
-  return await page.registry.metrics();
+  return page.text();
 }
 
 /** The first page is the leader's, and the last one is repeated. No member has sent a snapshot. */

@@ -10,5 +10,5 @@ export function withCertificateMetrics(ofProcess: ReadMetrics, files: readonly T
       .flatMap((each) => each.current().expiries)
       .map(({ flag, path, endsAt }) => ({ labels: { flag, file: path }, value: endsAt / 1_000 })),
   );
-  return async () => `${await page.registry.metrics()}${await ofProcess()}`;
+  return async () => `${page.text()}${await ofProcess()}`;
 }

@@ -23,5 +23,5 @@ export function withMemoryMetrics(ofProcess: ReadMetrics, pressure: MemoryPressu
     .filter((name) => name.endsWith("Bytes"))
     .map((name) => ({ labels: { share: name.replace("Bytes", "") }, value: shares[name] }));
   page.gauge("quorate_memory_share_bytes", "The most that a cache, window or queue may hold.", () => sizes);
-  return async () => `${await page.registry.metrics()}${await ofProcess()}`;
+  return async () => `${page.text()}${await ofProcess()}`;
 }

@@ -1,4 +1,3 @@
-import { type Metric, Registry } from "prom-client";
 import type { Distribution } from "../../../platform/metrics/distribution.ts";
 
 export type Labels = Readonly<Record<string, string>>;
@@ -19,32 +18,27 @@ type Read<T> = () => T | Iterable<{ readonly labels?: Labels; readonly value: T 
 /** The name and the help text of the metric for each field of `T` that is listed. */
 type Fields<T, Value> = { readonly [Key in keyof T as T[Key] extends Value ? Key : never]?: readonly [string, string] };
 
-/** A value as prom-client formats it. */
-interface Line extends Sample {
-  readonly metricName?: string;
-  /** Labels whose text the library keeps for the next time. */
-  readonly sharedLabels?: Labels;
-}
-
 const NO_LABELS: Labels = {};
+/** Most lines of a page have the same labels each time. */
+const labelTexts = new WeakMap<Labels, string>();
 
 /** Metrics whose values are read when a page of them is requested. */
 export class MetricPage {
-  readonly registry = new Registry();
+  readonly #metrics: { readonly head: string; readonly lines: () => string }[] = [];
 
   /** A value that can decrease. As in etcd, some of these have names that end in _total. */
   gauge(name: string, help: string, read: Read<number>): void {
-    this.#add("gauge", name, help, () => linesOf(read()));
+    this.#add("gauge", name, help, () => linesOf(name, read()));
   }
 
   counter(name: string, help: string, read: Read<number>): void {
-    this.#add("counter", name, help, () => linesOf(read()));
+    this.#add("counter", name, help, () => linesOf(name, read()));
   }
 
   histogram(name: string, help: string, read: Read<Distribution>): void {
     this.#add("histogram", name, help, () => {
       const found = read();
-      return [...("bounds" in found ? [{ value: found }] : found)].flatMap((sample) => bucketsOf(name, sample));
+      return Array.from("bounds" in found ? [{ value: found }] : found, (sample) => bucketsOf(name, sample)).join("");
     });
   }
 
@@ -63,34 +57,53 @@ export class MetricPage {
     }
   }
 
-  #add(type: string, name: string, help: string, read: () => readonly Line[]): void {
-    const metric = { name, help, type, aggregator: "sum", get: async () => ({ name, help, type, values: read() }) };
-    // The library only calls `get`, but its types allow no metrics besides its own classes.
-    this.registry.registerMetric(metric as unknown as Metric);
+  /** Returns the page in the text format of Prometheus. prom-client takes several times as long for it. */
+  text(): string {
+    return this.#metrics.map(({ head, lines }) => head + lines()).join("\n");
+  }
+
+  #add(type: string, name: string, help: string, lines: () => string): void {
+    this.#metrics.push({ head: `# HELP ${name} ${escaped(help)}\n# TYPE ${name} ${type}\n`, lines });
   }
 }
 
-function linesOf(found: number | Iterable<Sample>): readonly Line[] {
-  if (typeof found === "number") return [{ value: found }];
-  return Array.from(found, ({ labels = NO_LABELS, value }) => ({ sharedLabels: labels, value }));
+function linesOf(name: string, found: number | Iterable<Sample>): string {
+  if (typeof found === "number") return lineOf(name, "", found);
+  let text = "";
+  for (const { labels = NO_LABELS, value } of found) text += lineOf(name, textOf(labels), value);
+  return text;
 }
 
 /** Each bucket of the text format also contains the values of those before it. */
-function bucketsOf(name: string, { labels = NO_LABELS, value }: DistributionSample): readonly Line[] {
+function bucketsOf(name: string, { labels = NO_LABELS, value }: DistributionSample): string {
   const { bounds, counts, count, sum } = value;
-  const bucket = (le: string, total: number): Line => ({
-    metricName: `${name}_bucket`,
-    labels: { le },
-    sharedLabels: labels,
-    value: total,
-  });
+  const shared = textOf(labels);
+  const bucket = (le: number | string, total: number): string =>
+    lineOf(`${name}_bucket`, `le="${le}"${shared && `,${shared}`}`, total);
   let total = 0;
-  const lines = bounds.map((bound, i) => {
+  let text = "";
+  for (const [i, bound] of bounds.entries()) {
     total += counts[i] as number;
-    return bucket(String(bound), total);
-  });
-  lines.push(bucket("+Inf", count));
-  lines.push({ metricName: `${name}_sum`, sharedLabels: labels, value: sum });
-  lines.push({ metricName: `${name}_count`, sharedLabels: labels, value: count });
-  return lines;
+    text += bucket(bound, total);
+  }
+  return text + bucket("+Inf", count) + lineOf(`${name}_sum`, shared, sum) + lineOf(`${name}_count`, shared, count);
+}
+
+function lineOf(name: string, labels: string, value: number): string {
+  const number = value === Infinity ? "+Inf" : value === -Infinity ? "-Inf" : value;
+  return labels === "" ? `${name} ${number}\n` : `${name}{${labels}} ${number}\n`;
+}
+
+function textOf(labels: Labels): string {
+  const known = labelTexts.get(labels);
+  if (known !== undefined) return known;
+  const text = Object.entries(labels)
+    .map(([name, value]) => `${name}="${escaped(value).replaceAll('"', '\\"')}"`)
+    .join(",");
+  labelTexts.set(labels, text);
+  return text;
+}
+
+function escaped(text: string): string {
+  return text.replaceAll("\\", "\\\\").replaceAll("\n", "\\n");
 }

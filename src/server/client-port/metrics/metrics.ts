@@ -41,5 +41,5 @@ export function createMetrics(
     "Lines that are missing in the audit log.",
     () => server.audit?.output.dropped ?? 0,
   );
-  return async () => `${await page.registry.metrics()}${await ofProcess()}`;
+  return async () => `${page.text()}${await ofProcess()}`;
 }

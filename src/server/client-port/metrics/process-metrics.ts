@@ -1,6 +1,6 @@
 import { performance } from "node:perf_hooks";
 import { getHeapStatistics } from "node:v8";
-import { collectDefaultMetrics } from "prom-client";
+import { collectDefaultMetrics, Registry } from "prom-client";
 import { addCoreWait } from "./core-wait.ts";
 import { addEventLoopMetrics } from "./event-loop-metrics.ts";
 import { MetricPage } from "./metric-page.ts";
@@ -25,10 +25,9 @@ const NEVER = 2 ** 31 - 1;
  * collections, so it should be called only once.
  */
 export function createProcessMetrics(): ReadMetrics {
+  const defaults = defaultMetrics();
   const page = new MetricPage();
-  collectDefaultMetrics({ register: page.registry, eventLoopMonitoringPrecision: NEVER });
-  for (const name of DEPRECATED) page.registry.removeSingleMetric(name);
-  replaceEventLoopMetrics(page);
+  addEventLoopMetrics(page);
   page.counter("quorate_event_loop_busy_seconds_total", "Time in which the event loop was not idle.", () => {
     return performance.eventLoopUtilization().active / 1_000;
   });
@@ -36,18 +35,20 @@ export function createProcessMetrics(): ReadMetrics {
   addCoreWait(page);
   addOpenFiles(page);
   addGoMetrics(page);
-  return () => page.registry.metrics();
+  return async () => `${await defaults.metrics()}\n${page.text()}`;
 }
 
 /**
- * prom-client's delays include the interval of its timer, are NaN on a page that follows another at once, and wake the
- * process 100 times a second.
+ * The metrics of prom-client, without its delays of the event loop. They include the interval of its timer, are NaN on a page
+ * that follows another at once, and wake the process 100 times a second.
  */
-function replaceEventLoopMetrics(page: MetricPage): void {
-  for (const { name } of page.registry.getMetricsAsArray()) {
-    if (name.startsWith("nodejs_eventloop_lag_")) page.registry.removeSingleMetric(name);
+function defaultMetrics(): Registry {
+  const register = new Registry();
+  collectDefaultMetrics({ register, eventLoopMonitoringPrecision: NEVER });
+  for (const { name } of register.getMetricsAsArray()) {
+    if (DEPRECATED.includes(name) || name.startsWith("nodejs_eventloop_lag_")) register.removeSingleMetric(name);
   }
-  addEventLoopMetrics(page);
+  return register;
 }
 
 /** etcd's own names for numbers that are also in process_open_fds and process_max_fds. */
