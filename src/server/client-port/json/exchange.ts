@@ -13,8 +13,10 @@ export interface Exchange {
   readonly peer: string;
   /** The common name in the verified certificate of the client. */
   readonly certificateName: string | undefined;
-  /** Aborted when the client has disconnected. */
-  readonly signal: AbortSignal;
+  /** Whether the client has disconnected. */
+  readonly isGone: boolean;
+  /** Called when `isGone` has become true. An AbortSignal would slow down each short request. */
+  onGone?: (() => void) | undefined;
   /** The status and the headers are sent together with the first part of the response. */
   begin(status: number, headers: Readonly<Record<string, string>>): void;
   /** Sends a part of the response. Resolves when the client has read enough to send more. Rejects if it has gone. */

@@ -13,9 +13,11 @@ export class GatewayContext implements CallContext {
   /** Set for unary calls. */
   sendPart?: (part: Buffer) => Promise<void>;
   readonly #exchange: Exchange;
-  readonly #abort = new AbortController();
   readonly #timer: Timer | undefined;
-  readonly #cancel = (): void => this.#abort.abort(errors.canceled);
+  /** Why the call was aborted. */
+  #error: ApiError | undefined;
+  #controller: AbortController | undefined;
+  #onAbort: ((error: ApiError) => void) | undefined;
 
   /** Throws an ApiError if the timeout of the client is malformed. */
   constructor(env: Env, exchange: Exchange, budget: ConnectionBudget) {
@@ -25,13 +27,13 @@ export class GatewayContext implements CallContext {
     const timeoutMs = parseGrpcTimeout(timeout);
     if (timeoutMs !== undefined) {
       this.deadline = env.now() + timeoutMs;
-      const expire = (): void => this.#abort.abort(errors.deadlineExceeded);
+      const expire = (): void => this.#abort(errors.deadlineExceeded);
       if (timeoutMs <= MAX_TIMER_MS) this.#timer = env.setTimer(expire, Math.ceil(timeoutMs));
     } else if (timeout !== "") {
       throw new ApiError(Code.InvalidArgument, `invalid grpc-timeout: ${timeout}`);
     }
-    if (exchange.signal.aborted) this.#cancel();
-    else exchange.signal.addEventListener("abort", this.#cancel, { once: true });
+    if (exchange.isGone) this.#abort(errors.canceled);
+    else exchange.onGone = () => this.#abort(errors.canceled);
   }
 
   metadata(name: string): string | undefined {
@@ -39,12 +41,22 @@ export class GatewayContext implements CallContext {
   }
 
   get aborted(): boolean {
-    return this.#abort.signal.aborted;
+    return this.#error !== undefined;
   }
 
   /** The reason is an ApiError. */
   get signal(): AbortSignal {
-    return this.#abort.signal;
+    if (this.#controller === undefined) {
+      this.#controller = new AbortController();
+      if (this.aborted) this.#controller.abort(this.#error);
+    }
+    return this.#controller.signal;
+  }
+
+  /** Sets the one listener of the gateway, which needs no signal. Calls it at once if the call is aborted already. */
+  whenAborted(listener: (error: ApiError) => void): void {
+    if (this.#error === undefined) this.#onAbort = listener;
+    else listener(this.#error);
   }
 
   get peer(): string {
@@ -54,6 +66,13 @@ export class GatewayContext implements CallContext {
   /** Must be called when the call has ended. */
   close(): void {
     this.#timer?.cancel();
-    this.#exchange.signal.removeEventListener("abort", this.#cancel);
+    this.#exchange.onGone = undefined;
+  }
+
+  #abort(error: ApiError): void {
+    if (this.aborted) return;
+    this.#error = error;
+    this.#controller?.abort(error);
+    this.#onAbort?.(error);
   }
 }

@@ -201,9 +201,7 @@ async function* messagesOf(name: string, texts: AsyncIterable<string>): AsyncGen
 /** Rejects when the time is up or the client has gone, even if the handler goes on. */
 function answerOf(handler: UnaryHandler, request: unknown, context: GatewayContext): Promise<unknown> {
   return new Promise((succeed, fail) => {
-    const { signal } = context;
-    if (signal.aborted) throw signal.reason;
-    signal.addEventListener("abort", () => fail(signal.reason), { once: true });
-    handler.handle(request, context, { succeed, fail });
+    context.whenAborted(fail);
+    if (!context.aborted) handler.handle(request, context, { succeed, fail });
   });
 }

@@ -1,4 +1,3 @@
-import { once } from "node:events";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { errors } from "../../../api/errors.ts";
 import { remoteOf } from "../../../platform/network/address.ts";
@@ -34,21 +33,24 @@ export class Http1Head {
 
 export class Http1Exchange extends Http1Head implements Exchange {
   readonly isEndless = false;
+  isGone = false;
+  onGone: (() => void) | undefined;
   readonly #request: IncomingMessage;
   readonly #response: ServerResponse;
-  readonly #gone = new AbortController();
+  #wakeWriter: (() => void) | undefined;
 
   constructor(request: IncomingMessage, response: ServerResponse) {
     super(request);
     this.#request = request;
     this.#response = response;
-    response.once("close", () => this.#gone.abort());
+    response.on("drain", () => this.#wakeWriter?.());
+    response.on("close", () => {
+      this.isGone = true;
+      this.onGone?.();
+      this.#wakeWriter?.();
+    });
     // The promise of a write rejects then. Without a listener, the event would end the process.
     response.on("error", () => undefined);
-  }
-
-  get signal(): AbortSignal {
-    return this.#gone.signal;
   }
 
   begin(status: number, headers: Readonly<Record<string, string>>): void {
@@ -62,10 +64,9 @@ export class Http1Exchange extends Http1Head implements Exchange {
       socket.cork();
       process.nextTick(() => socket.uncork());
     }
-    if (this.#response.write(text) || this.signal.aborted) return;
-    await once(this.#response, "drain", { signal: this.signal }).catch(() => {
-      throw errors.canceled;
-    });
+    if (this.#response.write(text) || this.isGone) return;
+    await new Promise<void>((resolve) => (this.#wakeWriter = resolve));
+    if (this.isGone) throw errors.canceled;
   }
 
   disconnect(): void {

@@ -72,9 +72,7 @@ export class JsonStreamCall implements ResponseStream<unknown> {
     const receiver = this.#handler.open(this, context);
     this.#receiver = receiver;
     if (this.#isOver) receiver.closed();
-    const abort = (): void => this.end(context.signal.reason as ApiError);
-    if (context.aborted) abort();
-    else context.signal.addEventListener("abort", abort, { once: true });
+    context.whenAborted((error) => this.end(error));
     this.#receive(requests, receiver).catch((error: unknown) => this.end(error as Error));
     await finished.finally(() => {
       this.#unfinished?.whole?.release();
@@ -124,7 +122,7 @@ export class JsonStreamCall implements ResponseStream<unknown> {
     const isRefused = !this.#hasBegun && (error === errors.stopped || breaksConnection(error));
     // No error can follow half a line.
     if (this.#unfinished !== undefined || isRefused) {
-      if (!exchange.signal.aborted) exchange.disconnect();
+      if (!exchange.isGone) exchange.disconnect();
     } else if (error === undefined) this.#begin(200, {});
     else {
       const apiError = errorOf(error);
@@ -152,7 +150,7 @@ export class JsonStreamCall implements ResponseStream<unknown> {
     const { exchange, env } = this.#options;
     const lane = env.scheduler.lanes.json;
     this.#isSending = true;
-    for (let line = this.#queue[0]; line !== undefined && !exchange.signal.aborted; line = this.#queue[0]) {
+    for (let line = this.#queue[0]; line !== undefined && !exchange.isGone; line = this.#queue[0]) {
       if (!lane.hasRoom) await lane.next();
       const startedAt = env.now();
       // A string that is built from small pieces with `+` takes many times its length in memory.

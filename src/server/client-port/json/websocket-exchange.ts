@@ -16,8 +16,9 @@ const LINE_BREAK = Buffer.from("\n");
  */
 export class WebSocketExchange extends Http1Head implements Exchange {
   readonly isEndless = true;
+  isGone = false;
+  onGone: (() => void) | undefined;
   readonly #socket: WebSocket;
-  readonly #gone = new AbortController();
   readonly #unread: Buffer[] = [];
   #unreadBytes = 0;
   #wakeReader: () => void = () => undefined;
@@ -30,7 +31,8 @@ export class WebSocketExchange extends Http1Head implements Exchange {
     socket.on("message", (data) => this.#received(data));
     socket.on("error", () => socket.terminate());
     socket.on("close", () => {
-      this.#gone.abort();
+      this.isGone = true;
+      this.onGone?.();
       this.#wakeReader();
     });
   }
@@ -49,12 +51,8 @@ export class WebSocketExchange extends Http1Head implements Exchange {
     return token === undefined ? super.header(name) : `Bearer ${token}`;
   }
 
-  get signal(): AbortSignal {
-    return this.#gone.signal;
-  }
-
   async *body(): AsyncGenerator<Buffer> {
-    while (!this.signal.aborted) {
+    while (!this.isGone) {
       const chunk = this.#unread.shift();
       if (chunk === undefined) await new Promise<void>((resolve) => (this.#wakeReader = resolve));
       else {

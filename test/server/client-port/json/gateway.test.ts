@@ -34,7 +34,7 @@ test("a certificate of a user is refused while authentication is enabled, with a
     isEndless: false,
     peer: "127.0.0.1:1",
     certificateName: "ann",
-    signal: new AbortController().signal,
+    isGone: false,
     begin: (status, headers) => void sent.push(status, headers["content-type"]),
     write: async (text) => void sent.push(text),
     disconnect: () => undefined,

@@ -42,7 +42,7 @@ async function received(act: (responses: ResponseStream<LeaseKeepAliveResponse>)
       isEndless: false,
       peer: "127.0.0.1:1",
       certificateName: undefined,
-      signal: new AbortController().signal,
+      isGone: false,
       begin: (status) => void sent.push(status),
       write: async (text) => void sent.push(text),
       disconnect: () => void sent.push("disconnected"),

@@ -11,12 +11,13 @@ const WAIT_ABOVE_BYTES = 256 << 10;
 
 export class JsonStream implements StreamReceiver, Exchange {
   readonly isEndless = false;
+  isGone = false;
+  onGone: (() => void) | undefined;
   readonly #stream: Http2Stream;
   readonly #head: PlainHead;
   readonly #client: ClientAccount;
   readonly #serve: (exchange: Exchange) => Promise<void>;
   readonly #sendOn: () => void;
-  readonly #gone = new AbortController();
   #received: Buffer[] = [];
   /** The gateway reads no more, or has not read fast enough. */
   #isRefused = false;
@@ -70,7 +71,8 @@ export class JsonStream implements StreamReceiver, Exchange {
   }
 
   gone(): void {
-    this.#gone.abort();
+    this.isGone = true;
+    this.onGone?.();
     this.#wakeReader();
     this.#wakeWriter();
   }
@@ -91,7 +93,7 @@ export class JsonStream implements StreamReceiver, Exchange {
 
   async *body(): AsyncGenerator<Buffer> {
     try {
-      while (!this.signal.aborted) {
+      while (!this.isGone) {
         const chunk = this.#received.shift();
         if (chunk !== undefined) {
           this.#client.release(chunk.length);
@@ -114,12 +116,8 @@ export class JsonStream implements StreamReceiver, Exchange {
     return this.#client.certificateName;
   }
 
-  get signal(): AbortSignal {
-    return this.#gone.signal;
-  }
-
   begin(status: number, { connection, ...headers }: Readonly<Record<string, string>>): void {
-    if (this.#hasBegun || this.signal.aborted) return;
+    if (this.#hasBegun || this.isGone) return;
     this.#hasBegun = true;
     // HTTP/2 forbids this header, and has GOAWAY instead.
     if (connection === "close") this.#sendOn();
@@ -127,7 +125,7 @@ export class JsonStream implements StreamReceiver, Exchange {
   }
 
   async write(text: string): Promise<void> {
-    if (this.signal.aborted) return;
+    if (this.isGone) return;
     this.#stream.queue(Buffer.from(text));
     if (this.#stream.queuedBytes < WAIT_ABOVE_BYTES) return;
     await new Promise<void>((resolve) => (this.#wakeWriter = resolve));
@@ -138,6 +136,6 @@ export class JsonStream implements StreamReceiver, Exchange {
   }
 
   end(): void {
-    if (!this.signal.aborted) this.#stream.finishPlain();
+    if (!this.isGone) this.#stream.finishPlain();
   }
 }
