@@ -136,9 +136,8 @@ async function turn(operations: readonly Operation[], seconds: number): Promise<
 
 /** Reads without either library. */
 async function storedPairs(cluster: Cluster): Promise<Pair[]> {
-  const { kvs } = await cluster.client().unary(rpcs.KVRange, { key: KEYS, rangeEnd: Buffer.from(END_OF_KEYS) });
-  const textOf = (bytes: Uint8Array) => Buffer.from(bytes).toString();
-  return kvs.map((encoded) => decode(KeyValue, encoded)).map(({ key, value }) => [textOf(key), textOf(value)]);
+  const { kvs } = await cluster.client().unary(rpcs.KVRange, { key: KEYS, rangeEnd: END_OF_KEYS });
+  return kvs.map((encoded) => decode(KeyValue, encoded)).map(({ key, value }) => [key, Buffer.from(value).toString()]);
 }
 
 async function open(

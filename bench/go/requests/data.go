@@ -104,13 +104,28 @@ func fill() {
 	}
 }
 
+// awaitMembers returns when all members have applied the earlier writes. etcd reads its leases without waiting for that.
+func awaitMembers() {
+	for endpoint := range slices.Chunk(job.Endpoints, 1) {
+		client := connect(endpoint, userName())
+		must(client.Get(ctx, keyPrefix))
+		client.Close()
+	}
+}
+
 // reset removes the leases, the keys and the history that a row has left.
 func reset() {
+	awaitMembers()
 	client := newClient()
 	leases := must(client.Leases(ctx)).Leases
 	var running sync.WaitGroup
 	for _, lease := range leases {
-		running.Go(func() { must(client.Revoke(ctx, lease.ID)) })
+		running.Go(func() {
+			// The client repeats the call after a timeout.
+			if _, err := client.Revoke(ctx, lease.ID); err != rpctypes.ErrLeaseNotFound {
+				check(err)
+			}
+		})
 	}
 	running.Wait()
 	revision := must(client.Delete(ctx, scratch, etcd.WithPrefix())).Header.Revision

@@ -17,15 +17,6 @@ const ttlSeconds = 3600
 
 func (c *caller) grant() int64 { return int64(must(c.client.Grant(ctx, ttlSeconds)).ID) }
 
-// awaitMembers returns when all members have applied the earlier writes. etcd reads its leases without waiting for that.
-func (c *caller) awaitMembers() {
-	for member := range job.Endpoints {
-		one, disconnect := c.only(member)
-		must(one.Range(ctx, &pb.RangeRequest{Key: []byte(scratch)}))
-		disconnect()
-	}
-}
-
 func leases(c *caller) operation {
 	own := c.ownPair()
 	return func() {
@@ -51,7 +42,7 @@ func timesToLive(keyCount int) workload {
 		if keyCount > 0 {
 			store(c.client, drawPairs(c.ownPrefix(), keyCount, valueBytes), etcd.WithLease(etcd.LeaseID(id)))
 		}
-		c.awaitMembers()
+		awaitMembers()
 		return func() {
 			lease := must(c.LeaseTimeToLive(ctx, &pb.LeaseTimeToLiveRequest{ID: id, Keys: keyCount > 0}))
 			expect("lease and its granted time", [2]int64{lease.ID, lease.GrantedTTL}, [2]int64{id, ttlSeconds})
@@ -69,7 +60,7 @@ func leaseLists(c *caller) operation {
 			running.Go(func() { c.grant() })
 		}
 		running.Wait()
-		c.awaitMembers()
+		awaitMembers()
 	}
 	return func() {
 		expect("number of leases", len(must(c.LeaseLeases(ctx, &pb.LeaseLeasesRequest{})).Leases), count)

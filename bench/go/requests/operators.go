@@ -42,7 +42,7 @@ func membersAndAlarms(c *caller) operation {
 }
 
 func hashes(c *caller) operation {
-	c.awaitMembers()
+	awaitMembers()
 	first := must(c.HashKV(ctx, &pb.HashKVRequest{})).Hash
 	return func() {
 		expect("presence of a hash", must(c.Hash(ctx, &pb.HashRequest{})).Hash != 0, true)
@@ -67,7 +67,12 @@ func snapshots(c *caller) operation {
 }
 
 func defragmentations(c *caller) operation {
-	return func() { must(c.Defragment(ctx, &pb.DefragmentRequest{})) }
+	// Quorate has nothing to do without a change.
+	overwrite := &pb.TxnRequest{Success: putsOf(keys()[:100]...)}
+	return func() {
+		must(c.Txn(ctx, overwrite))
+		must(c.Defragment(ctx, &pb.DefragmentRequest{}))
+	}
 }
 
 func leaderMoves(c *caller) operation {

@@ -55,7 +55,7 @@ var table = []row{
 	{both, "lock", "default", 16, "Lock Unlock", "Acquire and release a free lock.", freeLocks},
 	{both, "election", "default", 16, "Campaign Proclaim Leader Observe Resign", "Campaign, proclaim, get the leader, and resign, with an observer.", elections},
 	{both, "compact", "default", 1, "Compact", "Overwrite 100 keys, and compact physically. etcd pauses between batches.", compactions},
-	{both, "defragment", "default", 1, "Defragment", "Defragment a member.", defragmentations},
+	{both, "defragment", "default", 1, "Defragment", "Overwrite 100 keys, and defragment a member.", defragmentations},
 	{both, "move-leader", "default", 1, "MoveLeader", "Move the leadership. etcd checks the result every 100 ms.", leaderMoves},
 
 	{both, "get-1mb", "large", 4, "Range", "Read a value of 1 MB.", gets(blobs, false)},
