@@ -1,7 +1,6 @@
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 import { text } from "node:stream/consumers";
 import { parseArgs } from "node:util";
@@ -14,9 +13,9 @@ import { chosenParts } from "./peers/parts.ts";
 import { storesOf, VERSIONS } from "./peers/stores.ts";
 import { withSection } from "./results-page.ts";
 
-/** Each program, and the minutes that it takes on two cores. */
+/** Each program, and the minutes that it takes on two cores. A program with `--save` writes its sections itself. */
 const SECTIONS = {
-  production: ["production.ts --picture bench/production.svg", 10],
+  requests: ["requests.ts --save", 14],
   fleet: ["fleet.ts", 3],
   peers: ["peers.ts --picture bench/peers.svg", 7],
   situations: ["situations.ts --count 60 --save", 30],
@@ -28,7 +27,7 @@ const OVERTIME_MINUTES = 5;
 const USAGE = `usage: node --import tsx bench/figures.ts [SECTION...]
 
 Builds the single executable, installs the other stores and the Node of the release, and measures all of bench/results.md again, in about an hour.
-Needs Linux, Go, Java, Maven, Python and an idle machine. Exits with 1 if a program fails, and its section says so.
+Needs Linux, Go, Java, Maven, Python and an idle machine. Exits with 1 if a program fails.
 The sections are: ${NAMES.join(", ")}.
 Further words in the same argument go to the section's program, as in "peers --rounds 1".`;
 
@@ -75,8 +74,6 @@ await runProgram(USAGE, async (interrupted) => {
   useShippedNode();
   execFileSync("npm", ["run", "--silent", "build"], { cwd: root, stdio: "inherit" });
   useExecutable();
-  const etcd = unpack("etcd", VERSIONS.etcd);
-  Object.assign(process.env, { ETCD_BIN: join(etcd, "etcd"), PATH: `${etcd}${delimiter}${process.env["PATH"]}` });
   // A missing tool ends the run before anything is measured.
   if (names.has("peers")) {
     storesOf(Object.keys(VERSIONS), undefined);
@@ -87,10 +84,11 @@ await runProgram(USAGE, async (interrupted) => {
     const [program, minutes] = SECTIONS[name];
     say(`${name}, which takes about ${minutes} min`);
     const command = [`--import tsx bench/${program}`, ...(furtherWords.get(name) ?? [])].join(" ");
-    const origin = `at ${machine(tmpdir()).commit ?? "unknown"} with Node ${SHIPPED_NODE_VERSION}`;
+    const origin = `at ${machine().commit ?? "unknown"} with Node ${SHIPPED_NODE_VERSION}`;
     const { output, code } = await run(command.split(" "), minutes + OVERTIME_MINUTES, interrupted);
     if (interrupted.aborted) break;
     if (code !== 0) failed.push(name);
+    if (program.endsWith("--save")) continue;
     const figures = `\`node ${command}\` ${origin}${code === 0 ? "" : `, exit code ${code}`}:\n\n${output}\n`;
     writeFileSync(PAGE, withSection(readFileSync(PAGE, "utf8"), name, figures));
   }

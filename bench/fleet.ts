@@ -1,4 +1,3 @@
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { root } from "../test/support/cluster.ts";
@@ -78,7 +77,7 @@ function record(table: Table, store: Store, phase: Phase): void {
 
 await runProgram(USAGE, async (interrupted) => {
   const { storeChoice, size, limit } = readOptions();
-  const here = machine(tmpdir());
+  const here = machine();
   const certificates = rsaCertificates();
   try {
     const stores = chosenStores(storeChoice, certificates);
@@ -99,7 +98,7 @@ await runProgram(USAGE, async (interrupted) => {
         hasFailed ||= store.isQuorate;
       }
     }
-    console.log(`${here.cpu}, ${here.cores} cores, load ${here.load.toFixed(1)}, Node ${here.node}.`);
+    console.log(`${here.cpu}, ${here.cores} cores, Node ${here.node}.`);
     console.log(`Each store has one run with ${size.toLocaleString("en")} agents.\n\n${table.markdown()}`);
     return Number(hasFailed);
   } finally {

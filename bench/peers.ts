@@ -3,6 +3,7 @@ import { basename } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { runProgram, wholeNumber } from "../test/support/harness.ts";
+import { machine } from "./machine.ts";
 import { dataDisk, meanMemoryMiB, totalCpuUs, writtenBytes } from "./peers/costs.ts";
 import { type Job, prepareLoad } from "./peers/load.ts";
 import { chosenParts } from "./peers/parts.ts";
@@ -127,6 +128,8 @@ await runProgram(USAGE, async (signal) => {
       if (parts.has("slow-disk")) await slowDisk(all);
     });
   } finally {
+    const { cpu, cores, node } = machine();
+    console.log(`${cpu}, ${cores} cores, Node ${node}.`);
     console.log(
       `Each store is warmed up for ${warmUp.seconds} s by ${named(warmUp.clients)}. The memory is read once, after that load.`,
     );

@@ -1,5 +1,4 @@
 import { readFile, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { parseArgs } from "node:util";
 import { quorate, quorateScript } from "../test/support/cluster.ts";
@@ -117,7 +116,7 @@ async function report({ options, results, signal }: Run, here: Machine): Promise
 
 await runProgram(USAGE, async (signal) => {
   const options = readOptions();
-  const here = machine(tmpdir());
+  const here = machine();
   const certificates = rsaCertificates();
   try {
     const results = new Results(chosenStores(options));

@@ -75,7 +75,7 @@ function situationsOf({ seeds, count, minutes, situation = [], reuse }: Flags): 
 }
 
 async function originOf(quorate: string | undefined, etcd: string): Promise<string> {
-  const { commit, cpu, cores } = machine(root);
+  const { commit, cpu, cores } = machine();
   const version = /Version: (\S+)/.exec(await output(etcd, "--version"))?.[1];
   return `Quorate ${quorate ?? commit ?? "unknown"} with Node ${SHIPPED_NODE_VERSION} and etcd ${version}, on ${cores} cores (${cpu})`;
 }

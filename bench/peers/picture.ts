@@ -1,4 +1,4 @@
-import { text } from "../plot.ts";
+import { text } from "../svg-text.ts";
 import { type Row, rounded, type Table } from "./table.ts";
 
 const [PANEL_WIDTH, MARGIN, LABEL_WIDTH, BAR_WIDTH] = [420, 16, 115, 220];

@@ -1,4 +1,4 @@
-import { median } from "../judge.ts";
+import { median } from "../median.ts";
 
 export interface Row {
   readonly about: string;

@@ -1,6 +1,6 @@
 /** Draws a bar for each row, from 1 (equal) to its ratio, on a logarithmic scale. The worst row comes first. */
-import { median } from "../judge.ts";
-import { text } from "../plot.ts";
+import { median } from "../median.ts";
+import { text } from "../svg-text.ts";
 
 const [WIDTH, MARGIN, LEFT, RIGHT, TOP, LINE] = [760, 16, 190, 60, 84, 15];
 /** Longer bars are cut, so that the ratios near 1 stay visible. */

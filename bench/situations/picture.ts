@@ -1,6 +1,6 @@
 /** Draws a tile for each situation, in one row for each fault. The colour of a tile is its verdict. */
 import { FAULT_NAMES } from "../../test/chaos/situations/faults.ts";
-import { text } from "../plot.ts";
+import { text } from "../svg-text.ts";
 import { countOf, type Judged, labelsOf, VERDICTS, verdictsOf } from "./judged.ts";
 
 const MARGIN = 16;
