@@ -28,9 +28,9 @@ import { HANDSHAKES, type Reconnections } from "./cluster/reconnections.ts";
 import { DISK_DELAY } from "./cluster/resignation.ts";
 import type { SettingsCheck } from "./cluster/settings-check.ts";
 import { type Versions, versionsJson } from "./cluster/versions.ts";
-import { RENEWAL, RENEWALS, TIME_TO_LIVE } from "./leases/lease-questions.ts";
+import { decodeBatch, encodeBatch, encodeTimes } from "./leases/lease-batch.ts";
+import { RENEWAL, RENEWALS, TIME_TO_LIVE, TIMES_TO_LIVE } from "./leases/lease-questions.ts";
 import type { LeaseRequests } from "./leases/lease-requests.ts";
-import { decodeBatch, encodeBatch } from "./leases/renewal-batch.ts";
 import { REACH } from "./readiness/reach.ts";
 import type { ReadinessCheck } from "./readiness/readiness-check.ts";
 import { ECHO, SERVES } from "./readiness/readiness-questions.ts";
@@ -135,6 +135,7 @@ function etcdRoutes(deps: PeerRouteDeps): Route[] {
 function quorateRoutes(deps: PeerRouteDeps): Route[] {
   return [
     serve(RENEWALS, ({ body, headers }) => leaseAnswer(renewalsAnswer(deps, body, headers))),
+    serve(TIMES_TO_LIVE, ({ body, headers }) => leaseAnswer(timesAnswer(deps, body, headers))),
     serve(TIMELINE, ({ body }) => deps.timeline(body)),
     serve(STANDING, ({ body }) => standingAnswer(deps.standing(body))),
     serve(DISK_DELAY, () => text(200, deps.diskDelay())),
@@ -226,6 +227,11 @@ async function keepAliveAnswer(deps: PeerRouteDeps, body: Buffer, headers: HttpH
 async function renewalsAnswer(deps: PeerRouteDeps, body: Buffer, headers: HttpHeaders): Promise<PeerHttpAnswer> {
   const outcomes = await deps.leases.renewAllHere(decodeBatch(body), headers);
   return { status: 200, contentType: "application/octet-stream", body: encodeBatch(outcomes) };
+}
+
+async function timesAnswer(deps: PeerRouteDeps, body: Buffer, headers: HttpHeaders): Promise<PeerHttpAnswer> {
+  const times = await deps.leases.timesToLiveHere(decodeBatch(body), headers);
+  return { status: 200, contentType: "application/octet-stream", body: encodeTimes(times) };
 }
 
 async function timeToLiveAnswer(deps: PeerRouteDeps, body: Buffer, headers: HttpHeaders): Promise<PeerHttpAnswer> {

@@ -16,7 +16,7 @@ import type { AccessControl } from "./auth/access-control.ts";
 import type { Membership } from "./cluster/membership.ts";
 import type { SettingsCheck } from "./cluster/settings-check.ts";
 import type { Versions } from "./cluster/versions.ts";
-import type { LeaseTime } from "./leases/lease-requests.ts";
+import type { LeaseTime } from "./leases/lease-batch.ts";
 import type { Measurements } from "./measurements.ts";
 import type { ReadinessCheck } from "./readiness/readiness-check.ts";
 import type { MemberStatus } from "./status.ts";

@@ -27,6 +27,9 @@ async function expectRenewalsUnder(cluster: Cluster, leader: MemberProcess): Pro
     stream.end();
     const responses: LeaseKeepAliveResponse[] = await stream.toArray();
     expect(responses.map(({ ID, TTL }) => ({ ID, TTL }))).toEqual(LEASES);
+    const times = await Promise.all(LEASES.map(({ ID }) => client.unary(rpcs.LeaseLeaseTimeToLive, { ID })));
+    expect(times.map(({ ID, grantedTTL }) => ({ ID, TTL: grantedTTL }))).toEqual(LEASES);
+    expect(times.filter(({ TTL, grantedTTL }) => (grantedTTL === 0 ? TTL !== -1 : TTL < 300))).toEqual([]);
   }
 }
 

@@ -11,8 +11,8 @@ import { PROMOTION } from "../../../src/server/member/cluster/membership.ts";
 import { STANDING } from "../../../src/server/member/cluster/priorities/standing.ts";
 import { HANDSHAKES } from "../../../src/server/member/cluster/reconnections.ts";
 import { DISK_DELAY } from "../../../src/server/member/cluster/resignation.ts";
-import { RENEWAL, RENEWALS, TIME_TO_LIVE } from "../../../src/server/member/leases/lease-questions.ts";
-import { encodeBatch } from "../../../src/server/member/leases/renewal-batch.ts";
+import { encodeBatch } from "../../../src/server/member/leases/lease-batch.ts";
+import { RENEWAL, RENEWALS, TIME_TO_LIVE, TIMES_TO_LIVE } from "../../../src/server/member/leases/lease-questions.ts";
 import { createPeerRoutes, type PeerRouteDeps } from "../../../src/server/member/peer-routes.ts";
 import { REACH } from "../../../src/server/member/readiness/reach.ts";
 import { ECHO, SERVES } from "../../../src/server/member/readiness/readiness-questions.ts";
@@ -135,8 +135,14 @@ const rows: Record<string, Row> = {
   TIME_TO_LIVE: {
     question: TIME_TO_LIVE,
     valid: encode(LeaseInternalResponse, { leaseTimeToLiveResponse: LeaseTimeToLiveResponse.create({ TTL: 5 }) }),
-    answer: { TTL: 5 },
+    answer: { remainingSeconds: 5 },
     invalid: "",
+  },
+  TIMES_TO_LIVE: {
+    question: TIMES_TO_LIVE,
+    valid: encodeBatch([9, 5, 0, 0, -1, 0]),
+    answer: [{ grantedSeconds: 9, remainingSeconds: 5 }, "unknown lease", -1],
+    invalid: encodeBatch([9]),
   },
   VERSION: { question: VERSION, valid: '{"etcdserver":"3.5.1"}', answer: "3.5.1", invalid: '{"etcdserver":"3"}' },
   WANTED: { question: WANTED, valid: '{"from":1,"to":2}', answer: { from: 1, to: 2 }, invalid: '{"from":1}' },

@@ -137,8 +137,8 @@ export const regressions: readonly Regression[] = [
   {
     name: "batch-renewed-by-a-deposed-leader",
     file: "src/server/member/leases/lease-requests.ts",
-    from: `if (!this.#calls.confirms(headers)) await this.#confirmFor(ids);`,
-    to: `if (this.#calls.confirms(headers)) await this.#confirmFor(ids);`,
+    from: `if (!this.#calls.confirms(headers)) await this.#confirmFor(ids, (round) => clock`,
+    to: `if (this.#calls.confirms(headers)) await this.#confirmFor(ids, (round) => clock`,
     scenario: ["server/member/leases/lease-requests", "late response does not answer a later renewal"],
   },
   {

@@ -270,9 +270,9 @@ export const serverMutants: readonly Mutant[] = [
   },
   {
     name: "trouble-answered-as-lease-gone",
-    file: "src/server/member/leases/renewal-forwarder.ts",
+    file: "src/server/member/leases/lease-forwarder.ts",
     from: `const outcomes = leadersAnswer(asked);`,
-    to: `const outcomes = asked.kind === "invalid" ? renewals.map(() => 0) : leadersAnswer(asked);`,
+    to: `const outcomes = asked.kind === "invalid" ? attempts.map(() => 0 as Answer) : leadersAnswer(asked);`,
     why: "A client of a follower gets the response that its lease is gone, although only the leader has changed.",
     seenBy: ["leases"],
     scenario: [

@@ -6,7 +6,8 @@ import { APPLY_POLL_MS, APPLY_WAIT_MS } from "../../replication/applied-wait.ts"
 import type { Scope } from "../../replication/scope.ts";
 import { FIRST_RETRY_MS, isFinal, type LeaderCalls, type LeaderCallsDeps, RETRY_MS } from "./leader-calls.ts";
 import type { LeaseClock } from "./lease-clock.ts";
-import { type Forwarded, RenewalForwarder } from "./renewal-forwarder.ts";
+import { type Forwarded, LeaseForwarder } from "./lease-forwarder.ts";
+import { RENEWAL, RENEWALS, renewalRequest } from "./lease-questions.ts";
 
 export interface ClientRenewalsDeps extends Pick<LeaderCallsDeps, "env" | "softState"> {
   readonly scope: Scope;
@@ -23,7 +24,7 @@ export interface ClientRenewalsDeps extends Pick<LeaderCallsDeps, "env" | "softS
 export class ClientRenewals {
   readonly #deps: ClientRenewalsDeps;
   readonly #calls: LeaderCalls;
-  readonly #forwarder: RenewalForwarder;
+  readonly #forwarder: LeaseForwarder<number>;
   readonly #pauses: Scope;
   /** The renewals that wait for their next attempt, by the length of their pause. */
   readonly #paused = new Map<number, Renewal[]>();
@@ -31,7 +32,11 @@ export class ClientRenewals {
   constructor(deps: ClientRenewalsDeps, calls: LeaderCalls) {
     this.#deps = deps;
     this.#calls = calls;
-    this.#forwarder = new RenewalForwarder(deps, calls);
+    this.#forwarder = new LeaseForwarder(deps, calls, {
+      batch: RENEWALS,
+      single: RENEWAL,
+      singleRequest: renewalRequest,
+    });
     this.#pauses = deps.scope.child();
   }
 
@@ -96,7 +101,7 @@ export class ClientRenewals {
 }
 
 /** Receives the outcome of each attempt. `waiter` receives only the last. */
-class Renewal implements Forwarded {
+class Renewal implements Forwarded<number> {
   readonly id: bigint;
   readonly limits: CallLimits;
   readonly waiter: Waiter<number>;
@@ -108,9 +113,9 @@ class Renewal implements Forwarded {
   /** The entry that this member must apply first, as the leader of `term`. */
   awaited: { readonly term: number; readonly index: number; readonly until: number } | undefined;
   readonly cost = 1;
-  flow: Flow<Forwarded> | undefined;
-  before: Forwarded | undefined;
-  after: Forwarded | undefined;
+  flow: Flow<Forwarded<number>> | undefined;
+  before: Forwarded<number> | undefined;
+  after: Forwarded<number> | undefined;
   readonly #owner: ClientRenewals;
 
   constructor(owner: ClientRenewals, id: bigint, limits: CallLimits, end: number, waiter: Waiter<number>) {

@@ -1,12 +1,12 @@
 /** What a follower asks the leader about leases. */
-import { decode } from "../../../../proto/codec.ts";
-import { LeaseKeepAliveResponse, type LeaseTimeToLiveResponse } from "../../../../proto/generated/etcdserverpb.ts";
-import { LeaseInternalResponse } from "../../../../proto/generated/leasepb.ts";
+import { decode, encode } from "../../../../proto/codec.ts";
+import { LeaseKeepAliveRequest, LeaseKeepAliveResponse } from "../../../../proto/generated/etcdserverpb.ts";
+import { LeaseInternalRequest, LeaseInternalResponse } from "../../../../proto/generated/leasepb.ts";
 import type { UntimedQuestion } from "../../peer/question.ts";
 import type { PeerResponse } from "../../peer/transport.ts";
-import { decodeOutcomes } from "./renewal-batch.ts";
+import { type BatchOutcome, decodeOutcomes, decodeTimes, type TimeAnswer } from "./lease-batch.ts";
 
-/** See renewal-batch.ts. Members of etcd do not have this route. */
+/** See lease-batch.ts. Members of etcd do not have this route. */
 export const RENEWALS: UntimedQuestion<number[]> = {
   method: "POST",
   path: "/quorate/renewals",
@@ -23,12 +23,33 @@ export const RENEWAL: UntimedQuestion<number> = {
   readError: (response) => (isLeaseUnknown(response) ? 0 : undefined),
 };
 
-export const TIME_TO_LIVE: UntimedQuestion<LeaseTimeToLiveResponse | "unknown lease"> = {
+export function renewalRequest(ID: bigint): Buffer {
+  return encode(LeaseKeepAliveRequest, { ID });
+}
+
+/** See lease-batch.ts. Members of etcd and of 0.7.0 do not have this route. */
+export const TIMES_TO_LIVE: UntimedQuestion<BatchOutcome<TimeAnswer>[]> = {
+  method: "POST",
+  path: "/quorate/times-to-live",
+  // The response to a full batch has half of this size.
+  limits: { isFrequent: true, maxResponseBytes: 128 << 10 },
+  read: ({ body }) => decodeTimes(body),
+};
+
+export const TIME_TO_LIVE: UntimedQuestion<TimeAnswer> = {
   method: "POST",
   path: "/leases/internal",
-  read: ({ body }) => decode(LeaseInternalResponse, body).leaseTimeToLiveResponse,
+  read({ body }) {
+    const found = decode(LeaseInternalResponse, body).leaseTimeToLiveResponse;
+    // A leader of etcd sends the keys in any order.
+    return found && { remainingSeconds: found.TTL, grantedSeconds: found.grantedTTL, keys: found.keys.toSorted() };
+  },
   readError: (response) => (isLeaseUnknown(response) ? "unknown lease" : undefined),
 };
+
+export function timeToLiveRequest(ID: bigint, keys = false): Buffer {
+  return encode(LeaseInternalRequest, { leaseTimeToLiveRequest: { ID, keys } });
+}
 
 /** A server that does not know the path also answers with 404, but with another text. */
 function isLeaseUnknown({ status, body }: PeerResponse): boolean {

@@ -1,6 +1,3 @@
-import { encode } from "../../../../proto/codec.ts";
-import { LeaseTimeToLiveRequest } from "../../../../proto/generated/etcdserverpb.ts";
-import { LeaseInternalRequest } from "../../../../proto/generated/leasepb.ts";
 import type { CallLimits } from "../../../api/call-limits.ts";
 import { errors } from "../../../api/errors.ts";
 import { promised, type Waiter } from "../../../api/waiter.ts";
@@ -11,8 +8,9 @@ import type { Leases } from "../../state/machine.ts";
 import { ClientRenewals, type ClientRenewalsDeps } from "./client-renewals.ts";
 import { promisedSeconds } from "./deadline.ts";
 import { FIRST_RETRY_MS, isFinal, LeaderCalls, type LeaderCallsDeps, leadersAnswer, RETRY_MS } from "./leader-calls.ts";
-import { TIME_TO_LIVE } from "./lease-questions.ts";
-import { ASK_AGAIN } from "./renewal-batch.ts";
+import { ASK_AGAIN, type BatchOutcome, type LeaseTime, type TimeAnswer } from "./lease-batch.ts";
+import { LeaseForwarder } from "./lease-forwarder.ts";
+import { TIME_TO_LIVE, TIMES_TO_LIVE, timeToLiveRequest } from "./lease-questions.ts";
 
 export interface LeaseRequestsDeps extends LeaderCallsDeps, ClientRenewalsDeps {
   readonly leases: Leases;
@@ -20,14 +18,7 @@ export interface LeaseRequestsDeps extends LeaderCallsDeps, ClientRenewalsDeps {
   readonly commitIndex: () => number;
 }
 
-export interface LeaseTime {
-  readonly remainingSeconds: number;
-  readonly grantedSeconds: number;
-  /** In ascending order. */
-  readonly keys: readonly string[];
-}
-
-/** Renewals in batches of followers that wait for a confirmation. Each takes about 50 bytes. */
+/** Calls in batches of followers that wait for a confirmation. Each takes about 50 bytes. */
 const MAX_UNCONFIRMED = 200_000;
 
 /** Renews leases and gets their remaining time. Only the leader can do that, so a follower forwards requests (G-13). */
@@ -35,6 +26,7 @@ export class LeaseRequests {
   readonly #deps: LeaseRequestsDeps;
   readonly #calls: LeaderCalls;
   readonly #renewals: ClientRenewals;
+  readonly #times: LeaseForwarder<TimeAnswer>;
   readonly #pauses: Scope;
   #unconfirmed = 0;
 
@@ -42,6 +34,8 @@ export class LeaseRequests {
     this.#deps = deps;
     this.#calls = new LeaderCalls(deps);
     this.#renewals = new ClientRenewals(deps, this.#calls);
+    const questions = { batch: TIMES_TO_LIVE, single: TIME_TO_LIVE, singleRequest: timeToLiveRequest };
+    this.#times = new LeaseForwarder<TimeAnswer>(deps, this.#calls, questions);
     this.#pauses = deps.scope.child();
   }
 
@@ -61,7 +55,7 @@ export class LeaseRequests {
       asked = leader;
       try {
         if (role === "leader") return await this.timeToLiveHere(id, withKeys);
-        if (leader !== 0n) return await this.#timeToLiveThere(id, withKeys, end);
+        if (leader !== 0n) return await this.#timeToLiveThere(id, withKeys, limits, end);
       } catch (error) {
         if (isFinal(error)) throw error;
       }
@@ -71,13 +65,34 @@ export class LeaseRequests {
     }
   }
 
-  async #timeToLiveThere(ID: bigint, keys: boolean, end: number): Promise<LeaseTime | undefined> {
-    const leaseTimeToLiveRequest = LeaseTimeToLiveRequest.create({ ID, keys });
-    const body = encode(LeaseInternalRequest, LeaseInternalRequest.create({ leaseTimeToLiveRequest }));
-    const found = leadersAnswer(await this.#calls.ask(TIME_TO_LIVE, body, end));
-    if (found === "unknown lease") return undefined;
-    // A leader of etcd sends the keys in any order.
-    return { remainingSeconds: found.TTL, grantedSeconds: found.grantedTTL, keys: found.keys.toSorted() };
+  /** The keys of a lease can be of any size, so they do not go into a batch. */
+  async #timeToLiveThere(
+    id: bigint,
+    withKeys: boolean,
+    limits: CallLimits,
+    end: number,
+  ): Promise<LeaseTime | undefined> {
+    const found = withKeys
+      ? leadersAnswer(await this.#calls.ask(TIME_TO_LIVE, timeToLiveRequest(id, true), end))
+      : await this.#timeInBatch(id, limits, end);
+    return found === "unknown lease" ? undefined : found;
+  }
+
+  #timeInBatch(id: bigint, limits: CallLimits, end: number): Promise<TimeAnswer> {
+    return new Promise((succeed, fail) =>
+      this.#times.add({
+        id,
+        limits,
+        end,
+        isRepeated: false,
+        succeed,
+        fail,
+        cost: 1,
+        flow: undefined,
+        before: undefined,
+        after: undefined,
+      }),
+    );
   }
 
   /** Ends the requests to the former leader, which may never answer. They are repeated at the next one. */
@@ -87,10 +102,10 @@ export class LeaseRequests {
     this.#pauses.wake();
   }
 
-  /** Serves a batch of a follower (renewal-batch.ts). Rejects with errors.notLeader if this member does not lead. */
+  /** Serves a batch of a follower (lease-batch.ts). Rejects with errors.notLeader if this member does not lead. */
   async renewAllHere(ids: readonly bigint[], headers: HttpHeaders): Promise<number[]> {
     const { clock, changeIndex, appliedIndex } = this.#deps;
-    if (!this.#calls.confirms(headers)) await this.#confirmFor(ids);
+    if (!this.#calls.confirms(headers)) await this.#confirmFor(ids, (round) => clock.keptDuring(ids, round));
     if (!clock.leading) throw errors.notLeader;
     return ids.map((id) => {
       clock.extend(id);
@@ -98,13 +113,23 @@ export class LeaseRequests {
     });
   }
 
-  async #confirmFor(ids: readonly bigint[]): Promise<void> {
+  /** Like `renewAllHere`, for the remaining times. */
+  async timesToLiveHere(ids: readonly bigint[], headers: HttpHeaders): Promise<BatchOutcome<TimeAnswer>[]> {
+    const { clock, changeIndex, appliedIndex } = this.#deps;
+    if (!this.#calls.confirms(headers)) await this.#confirmFor(ids, (round) => round);
+    if (!clock.leading) throw errors.notLeader;
+    return ids.map((id) =>
+      changeIndex(id) > appliedIndex() ? ASK_AGAIN : (this.#timeOf(id, false) ?? "unknown lease"),
+    );
+  }
+
+  async #confirmFor(ids: readonly bigint[], wait: (round: Promise<void>) => Promise<void>): Promise<void> {
     const { clock } = this.#deps;
     if (!clock.leading) throw errors.notLeader;
     if (this.#unconfirmed + ids.length > MAX_UNCONFIRMED) throw errors.tooManyRequests;
     this.#unconfirmed += ids.length;
     try {
-      await clock.keptDuring(ids, this.#deps.confirmLeadership());
+      await wait(this.#deps.confirmLeadership());
     } finally {
       this.#unconfirmed -= ids.length;
     }
@@ -120,10 +145,15 @@ export class LeaseRequests {
 
   /** Gets the remaining time if this member leads. Rejects with errors.notLeader otherwise. */
   async timeToLiveHere(id: bigint, withKeys: boolean, headers: HttpHeaders = {}): Promise<LeaseTime | undefined> {
-    const { clock, leases, commitIndex, changeIndex } = this.#deps;
+    const { commitIndex, changeIndex } = this.#deps;
     const isConfirmed = this.#calls.confirms(headers);
     await this.#ready(withKeys ? commitIndex() : changeIndex(id));
     if (!isConfirmed) await this.#deps.confirmLeadership();
+    return this.#timeOf(id, withKeys);
+  }
+
+  #timeOf(id: bigint, withKeys: boolean): LeaseTime | undefined {
+    const { clock, leases } = this.#deps;
     const lease = leases.get(id);
     if (lease === undefined) return undefined;
     const remainingSeconds = clock.remainingSeconds(id);

@@ -4,10 +4,10 @@ import { type CallLimits, PATIENT } from "../../../../src/api/call-limits.ts";
 import { errors } from "../../../../src/api/errors.ts";
 import { promised } from "../../../../src/api/waiter.ts";
 import { RETRY_MS } from "../../../../src/server/member/leases/leader-calls.ts";
+import { encodeBatch } from "../../../../src/server/member/leases/lease-batch.ts";
 import type { LeaseClock } from "../../../../src/server/member/leases/lease-clock.ts";
-import { RENEWALS } from "../../../../src/server/member/leases/lease-questions.ts";
+import { RENEWALS, TIMES_TO_LIVE } from "../../../../src/server/member/leases/lease-questions.ts";
 import { LeaseRequests } from "../../../../src/server/member/leases/lease-requests.ts";
-import { encodeBatch } from "../../../../src/server/member/leases/renewal-batch.ts";
 import { createPeerRoutes, type PeerRouteDeps } from "../../../../src/server/member/peer-routes.ts";
 import { PeerCallError, type PeerRequest, type PeerResponse } from "../../../../src/server/peer/transport.ts";
 import { Scope } from "../../../../src/server/replication/scope.ts";
@@ -108,6 +108,12 @@ async function renewed(...args: Parameters<typeof keepAlive>): Promise<unknown> 
   return renewal.state;
 }
 
+async function timed(id = 7n): Promise<unknown> {
+  const call = track(follower.timeToLive(id, false, PATIENT));
+  await env.settle();
+  return call.state;
+}
+
 describe("G-13: a follower asks the leader", () => {
   test("L-2: a renewal is an HTTP request to the leader, which extends the lease; nothing goes through the log", async () => {
     grant(7n, 5);
@@ -126,10 +132,14 @@ describe("G-13: a follower asks the leader", () => {
     await env.advance(2_001);
     const found = { remainingSeconds: 7, grantedSeconds: 10 };
     expect(await follower.timeToLive(-7n, true, PATIENT)).toEqual({ ...found, keys: ["a", "b"] });
-    expect(await follower.timeToLive(-7n, false, PATIENT)).toEqual({ ...found, keys: [] });
+    expect(await timed(-7n)).toEqual({ ...found, keys: [] });
     expect(await follower.timeToLive(8n, true, PATIENT)).toBeUndefined();
     expect(await renewed(follower, 8n, PATIENT)).toBe(0);
-    expect(asked).toEqual([...Array(3).fill("POST /leases/internal of 1"), "POST /quorate/renewals of 1"]);
+    expect(asked).toEqual(
+      ["/leases/internal", "/quorate/times-to-live", "/leases/internal", "/quorate/renewals"].map(
+        (path) => `POST ${path} of 1`,
+      ),
+    );
   });
 
   test("a follower that is a majority with the leader confirms it by its request, but only in the leader's term", async () => {
@@ -137,7 +147,7 @@ describe("G-13: a follower asks the leader", () => {
     confirm = () => new Promise(() => undefined);
     confirmingTerm = 2;
     expect(await renewed(follower)).toBe(5);
-    expect((await follower.timeToLive(7n, false, PATIENT))?.grantedSeconds).toBe(5);
+    expect(await timed()).toMatchObject({ grantedSeconds: 5 });
     confirmingTerm = 3;
     const calls = [track(keepAlive(follower)), track(follower.timeToLive(7n, false, PATIENT))];
     await env.advance(100);
@@ -390,6 +400,70 @@ describe("a follower forwards its waiting renewals together", () => {
     round.open();
     await flood;
     expect(await statusOf(encodeBatch([7n]))).toBe(200);
+  });
+});
+
+describe("a follower asks for remaining times together", () => {
+  const timeOf = (id = 7n) => follower.timeToLive(id, false, PATIENT);
+  const time = (remainingSeconds: number, grantedSeconds: number) => ({ remainingSeconds, grantedSeconds, keys: [] });
+
+  beforeEach(() => grant(7n, 5, ["a"]));
+
+  test("the calls of a turn take one request, and each gets the time of its own lease", async () => {
+    grant(-8n, 60);
+    await env.advance(4_500);
+    const all = track(Promise.all([7n, 9n, -8n, 7n].map(timeOf)));
+    await env.settle();
+    expect([all.state, asked.length]).toEqual([[time(0, 5), undefined, time(55, 60), time(0, 5)], 1]);
+  });
+
+  test("a call does not share a request that left before it", async () => {
+    const [serve, network] = [answer, gate()];
+    answer = (request) => serve(request).finally(() => network.opened);
+    const early = track(timeOf());
+    await env.settle();
+    // Other members have elected a leader. Neither of these two knows.
+    confirm = () => Promise.reject(errors.timeout);
+    const late = track(timeOf());
+    network.open();
+    await env.advance(REQUEST_MS);
+    expect([early.state, late.state]).toEqual([time(5, 5), errors.timeout]);
+  });
+
+  test("a lease whose grant is not applied yet is not called unknown", async () => {
+    appliedIndex = 9;
+    const call = track(timeOf(8n));
+    await env.advance(500);
+    expect(call.state).toBe("waiting");
+    grant(8n, 60);
+    appliedIndex = 10;
+    await env.advance(RETRY_MS);
+    expect(call.state).toMatchObject({ grantedSeconds: 60 });
+  });
+
+  test("a leader that steps down after its confirmation calls no lease unknown", async () => {
+    confirm = async () => clock.demote();
+    await expect(leader.timesToLiveHere([8n], {})).rejects.toBe(errors.notLeader);
+  });
+
+  test("a batch that waits for the confirmation does not extend a lease", async () => {
+    const round = gate();
+    confirm = () => round.opened;
+    track(timeOf());
+    await env.advance(2_000);
+    round.open();
+    await env.advance(3_600);
+    expect(revoked).toEqual([7n]);
+  });
+
+  test("a leader without this route gets a request for each call, but still batches of renewals", async () => {
+    const serve = answer;
+    answer = async (request) => (request.path === TIMES_TO_LIVE.path ? UNKNOWN_PATH : serve(request));
+    const all = track(Promise.all([7n, 8n].map(timeOf)));
+    await env.settle();
+    expect([all.state, await renewed(follower)]).toEqual([[time(5, 5), undefined], 5]);
+    const paths = asked.map((line) => line.split(" ")[1]);
+    expect(paths).toEqual([TIMES_TO_LIVE.path, "/leases/internal", "/leases/internal", RENEWALS.path]);
   });
 });
 
