@@ -66,6 +66,12 @@ function licensesIn(folder, part) {
   return files.map((file) => [`${part} (${file})`, read(folder, file)]);
 }
 
+/** The C code of the package `bcrypt` has its licenses only in comments. */
+function bcryptLicense(file) {
+  const comments = read(root, "node_modules/bcrypt/src", file).match(/\/\*[\s\S]*?\*\//g);
+  return [`bcrypt's code from OpenBSD (${file})`, comments.find((comment) => comment.includes("Copyright"))];
+}
+
 function generate(binaries) {
   const standardTexts = join(run(root, "rustc", "--print", "sysroot").trim(), "share/doc/rust/licenses");
   const mit = (holders) =>
@@ -82,6 +88,7 @@ function generate(binaries) {
     ["Rust standard library (Apache-2.0)", apache],
     ["Rust standard library (Unicode tables)", read(standardTexts, "Unicode-3.0.txt")],
     ...licensesIn(join(root, "node_modules/koffi/vendor"), "koffi's vendored code"),
+    ...["bcrypt.cc", "blowfish.cc"].map(bcryptLicense),
   ];
   const manifests = binaries.map(dependenciesOf).filter((dependencies) => dependencies.length > 0);
   for (const crate of manifests.flatMap(resolveCrates)) {

@@ -1,4 +1,5 @@
 import { createRequire } from "node:module";
+import { dirname } from "node:path";
 import { getEnvironmentData, setEnvironmentData } from "node:worker_threads";
 
 /** Paths of native modules by the names of their packages. */
@@ -16,6 +17,22 @@ export function useNativeFiles(files: NativeFiles): void {
 export function nativeModule<Exports>(name: string): Exports {
   const file = (getEnvironmentData(FILES) as NativeFiles | undefined)?.[name];
   return file === undefined ? createRequire(import.meta.url)(name) : loadNativeFile(file);
+}
+
+/**
+ * Returns the native module of a package that finds it with node-gyp-build, without the package's JavaScript. Threads that start
+ * later need no file for it.
+ */
+export function prebuiltModule<Exports>(name: string): Exports {
+  const files = getEnvironmentData(FILES) as NativeFiles | undefined;
+  const file = files?.[name] ?? prebuiltFile(name);
+  useNativeFiles({ ...files, [name]: file });
+  return loadNativeFile(file);
+}
+
+function prebuiltFile(name: string): string {
+  const manifest = createRequire(import.meta.url).resolve(`${name}/package.json`);
+  return createRequire(manifest)("node-gyp-build").path(dirname(manifest));
 }
 
 /** A file that this process has loaded before need not exist any more: the C library knows it by its path. */

@@ -31,7 +31,7 @@ describe.runIf(process.platform === "linux")("packaging/native-notices.txt", { t
     const titles = readFileSync(notices, "utf8")
       .match(/^\* .*/gm)
       ?.join("\n");
-    for (const part of ["Rust standard library", "mimalloc/LICENSE", "node-addon-api"]) {
+    for (const part of ["Rust standard library", "mimalloc/LICENSE", "blowfish", "node-addon-api"]) {
       expect(titles).toContain(part);
     }
   });

@@ -24,4 +24,10 @@ export const LEFT_OUT = ["@grpc/proto-loader", "msgpackr-extract", "bufferutil",
 export const COPIED = ["@exodus/bytes", "valibot"];
 
 /** The packages with a native module, which storage/native-module.ts loads. */
-export const NATIVE = ["classic-level/binding.js", "@node-rs/crc32", "snappy", `@koromix/koffi-linux-${process.arch}`];
+export const NATIVE = [
+  "classic-level/binding.js",
+  "bcrypt",
+  "@node-rs/crc32",
+  "snappy",
+  `@koromix/koffi-linux-${process.arch}`,
+];

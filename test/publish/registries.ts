@@ -3,8 +3,8 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { connect } from "node:net";
 import { join } from "node:path";
-import { hashSync } from "bcryptjs";
 import { stringify } from "yaml";
+import { hashPassword } from "../../src/server/member/auth/bcrypt.ts";
 import { createAuthority } from "../support/certificates.ts";
 import { freePort } from "../support/ports.ts";
 import { until } from "../support/until.ts";
@@ -92,7 +92,7 @@ export async function npmToken({ host }: Registry, name: string): Promise<string
 /** Starts a registry for images and charts. It has TLS, so the scripts need no option for a rehearsal. */
 export async function startOciRegistry(rehearsal: Rehearsal): Promise<Registry> {
   const [port, serverPort] = [await freePort(), await freePort()];
-  const users = rehearsal.write("registry/users", `${USERNAME}:${hashSync(PASSWORD, 4)}\n`);
+  const users = rehearsal.write("registry/users", `${USERNAME}:${hashPassword(PASSWORD, 4)}\n`);
   const settings = {
     version: "0.1",
     storage: { filesystem: { rootdirectory: join(rehearsal.directory, "registry/storage") } },

@@ -40,7 +40,7 @@ const installations = {
     return join(folder, "quorate");
   },
   clone(folder: string) {
-    const packages = ["classic-level", "node-gyp-build", "@node-rs", "snappy", "@napi-rs", "@koromix"];
+    const packages = ["classic-level", "bcrypt", "node-gyp-build", "@node-rs", "snappy", "@napi-rs", "@koromix"];
     for (const part of ["package.json", "bin", "dist/program", ...packages.map((name) => `node_modules/${name}`)]) {
       cpSync(join(root, part), join(folder, part), { recursive: true });
     }

@@ -7,6 +7,7 @@ import { type FairItem, FairQueue } from "../../../platform/fair-queue.ts";
 import { hostOf } from "../../../platform/network/address.ts";
 import { threadProgram } from "../../../platform/process/thread-program.ts";
 import { MAX_PASSWORD_BYTES } from "../../config/root-password.ts";
+import { loadBcrypt } from "./bcrypt.ts";
 import type { PasswordTask } from "./password-thread.ts";
 
 /** Hashes and checks passwords. Rejects with an ApiError if there are too many requests, or if the caller has gone. */
@@ -34,6 +35,7 @@ export const MAX_WAITING = 1_000;
 const THREADS = Math.max(1, Math.floor(availableParallelism() / 4));
 
 export function passwordThreads(most: number): PasswordThread[] {
+  loadBcrypt();
   return Array.from({ length: Math.min(THREADS, most) }, () => new WorkerThread());
 }
 

@@ -33,6 +33,11 @@ describe("bcrypt", () => {
     expect(matchesHash(LONGEST.slice(0, 71).padEnd(length, "x"), hash)).toBe(false);
   });
 
+  test.each(["2a", "2b", "2y"])("reads a hash of version %s", (version) => {
+    const hash = hashPassword("a", COST).replace("2b", version);
+    expect([matchesHash("a", hash), matchesHash("b", hash)]).toEqual([true, false]);
+  });
+
   test("finds no match with a malformed hash", () => {
     const hash = hashPassword("a", COST);
     const malformed = ["", "a", "é".repeat(60), hash.slice(0, -1), `${hash}x`, hash.replace("$04", "$99")];
