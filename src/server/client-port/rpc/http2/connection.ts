@@ -1,5 +1,6 @@
 import type { Socket } from "node:net";
 import type { Timer } from "../../../../platform/env.ts";
+import { microtask } from "../../../../platform/microtask.ts";
 import { ClientAccount } from "./client-account.ts";
 import { ClientPings } from "./client-pings.ts";
 import { ConnectionOutput } from "./connection-output.ts";
@@ -88,9 +89,10 @@ export class Connection {
     socket.on("drain", () => this.#guarded(() => this.#output.drained()));
     socket.once("close", () => this.#onClose());
     this.#settings.start(this.#maxStreams);
-    this.flush();
     this.#keepalive.start();
     socket.resume();
+    // The socket first delivers the bytes that it already has. So one write has the settings and the acknowledgement of the client's.
+    microtask(() => this.flush());
   }
 
   /**
