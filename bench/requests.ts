@@ -22,13 +22,14 @@ Exits with 1 if a turn has a failed request or a wrong response.
   --list             show the rows
 ${STORE_USAGE}
   --seconds S        the length of a turn (${SETTINGS.default.seconds}, and ${SETTINGS.production.seconds} for the production rows)
+  --warm-up S        new members of Quorate first run two or three common rows for this long each (5)
   --turns N          turns of each store in each row (3)
   --seed N           chooses the keys and the sizes of the values (1)
   --pictures FOLDER  write requests.svg and production.svg there
   --save             write the tables to bench/results.md, and the pictures beside it`;
 
-/** Node must compile the code before it is measured. The lengths are in turns: for new clusters, and for each row. */
-const [WARM_UP, LEAD_IN] = [2, 0.5];
+/** Before its first turn, a row runs for this part of a turn. */
+const LEAD_IN = 0.5;
 
 function readOptions() {
   const { values, positionals } = parseArgs({
@@ -37,6 +38,7 @@ function readOptions() {
       ...STORE_OPTIONS,
       list: { type: "boolean" },
       seconds: { type: "string" },
+      "warm-up": { type: "string", default: "5" },
       turns: { type: "string", default: "3" },
       seed: { type: "string", default: "1" },
       pictures: { type: "string" },
@@ -49,6 +51,7 @@ function readOptions() {
     ...values,
     patterns: positionals,
     seconds: values.seconds === undefined ? undefined : Number(values.seconds),
+    warmUp: wholeNumber("warm-up", values["warm-up"], 0),
     turns: wholeNumber("turns", values.turns),
     seed: wholeNumber("seed", values.seed, 0),
     pictures: values.save ? import.meta.dirname : values.pictures,
@@ -76,8 +79,14 @@ async function runSetting(
   await withClusters(chosenStores(options, setting === "production" ? certificates : undefined), async (stores) => {
     await Promise.all(stores.map((store) => go.prepare("fill", store, setting)));
     const plan = { stores, go, results, seconds, leadInSeconds: LEAD_IN * seconds, turns: options.turns, signal };
-    const warmUp = all.find(({ name }) => name === SETTINGS[setting].warmUp) as Row;
-    await runRow({ ...warmUp, setting }, { ...plan, leadInSeconds: WARM_UP * seconds, turns: 0 });
+    // Node compiles a function after thousands of calls. etcd is compiled in advance.
+    const warmUp = {
+      ...plan,
+      stores: stores.filter(({ isQuorate }) => isQuorate),
+      leadInSeconds: options.warmUp,
+      turns: 0,
+    };
+    for (const row of chosenRows(all, SETTINGS[setting].warmUp)) await runRow({ ...row, setting }, warmUp);
     for (const row of chosen.filter((one) => one.setting === setting)) {
       const rates = await runRow(row, plan);
       const progress = `${chosen.indexOf(row) + 1}/${chosen.length} after ${process.uptime().toFixed(0)} s`;
@@ -90,7 +99,8 @@ function headOf({ name }: Section, { turns, seconds, seed }: Options, here: Mach
   const length = seconds ?? SETTINGS[name === "production" ? name : "default"].seconds;
   const program = quorate === quorateScript ? "" : `, the executable ${basename(quorate)}`;
   return `${here.cpu}, ${here.cores} cores, Node ${here.node}${program}, seed ${seed}.
-Each cell of a store has the median and the range of ${turns} turns of ${length} s. The columns with ÷ divide the last store's median by another's.`;
+Each cell of a store has the median and the range of ${turns} turns of ${length} s, after a warm-up of Quorate.
+The columns with ÷ divide the last store's median by another's.`;
 }
 
 async function save(name: string, figures: string, here: Machine): Promise<void> {

@@ -84,7 +84,8 @@ export class GoClients {
   #start(words: readonly string[], cwd: string) {
     // The user's variables, such as ETCDCTL_ENDPOINTS, must not reach the commands.
     const env = { PATH: process.env["PATH"], QUORATE_NODE: process.execPath };
-    const child = spawn(this.#program, words, { cwd, env, signal: this.#options.signal });
+    const { signal } = this.#options;
+    const child = spawn(this.#program, words, { cwd, env, signal });
     const lines = createInterface(child.stdout)[Symbol.asyncIterator]();
     const complaint = text(child.stderr);
     const closed = once(child, "close").catch((error: Error) => [error.message]);
@@ -97,6 +98,7 @@ export class GoClients {
       clearTimeout(timer);
       if (!done) return value;
       const [code] = await closed;
+      signal.throwIfAborted();
       throw new Error((await complaint).trim() || `the clients have ended with ${code ?? "a timeout"}`);
     }
     return { child, nextLine, closed };

@@ -4,13 +4,15 @@ import { gatewayRoutes } from "../../src/server/client-port/json/gateway-routes.
 import { UsageError } from "../../test/support/harness.ts";
 import type { Running } from "../peers/stores.ts";
 
-/** Each setting has new clusters, which `fill` of go/requests/data.go prepares. The row `warmUp` runs first. */
+const PLAIN = { seconds: 0.6, warmUp: ["grpc/txn", "grpc/get", "json/get"] };
+
+/** Each setting has new clusters, which `fill` of go/requests/data.go prepares. The rows of `warmUp` run first. */
 export const SETTINGS = {
-  default: { seconds: 0.7, warmUp: "grpc/txn" },
-  large: { seconds: 0.7, warmUp: "grpc/txn" },
-  login: { seconds: 0.7, warmUp: "grpc/txn" },
-  production: { seconds: 3, warmUp: "production/update" },
-} as const;
+  default: PLAIN,
+  large: PLAIN,
+  login: PLAIN,
+  production: { seconds: 3, warmUp: ["production/update", "production/get"] },
+};
 export type Setting = keyof typeof SETTINGS;
 
 export interface Summary {
