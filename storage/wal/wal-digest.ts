@@ -1,20 +1,13 @@
 /** Computes the digests with which members compare their logs (Digest in raft/types.ts). */
 import type { Digest, Entry } from "../../raft/types.ts";
-import { crc32c } from "../crc32c.ts";
+import { checksumOfData } from "./entry-checksum.ts";
 import { type Wal, WalDamagedError, type WalEntries } from "./wal.ts";
-
-/** Each round of reads needs the digest of the last entry. For a smaller entry, computing it again is cheaper than keeping it. */
-const KEEP_FROM_BYTES = 4 << 10;
-const kept = new WeakMap<Entry, number>();
 
 /** Each initial member writes the entries of term 1 itself, so they prove nothing. A digest is never 0, which is "none" on the wire. */
 export function digestOf(entry: Entry): Digest {
   const { index, term, data } = entry;
   if (data.length === 0 || term <= 1) return undefined;
-  const isKept = data.length >= KEEP_FROM_BYTES;
-  const digest = (isKept ? kept.get(entry) : undefined) ?? (crc32c(data, index >>> 0) >>> 1 || 1);
-  if (isKept) kept.set(entry, digest);
-  return digest;
+  return checksumOfData(entry, index >>> 0) >>> 1 || 1;
 }
 
 /** Returns the digest of a log after `entries` were appended. */

@@ -14,6 +14,7 @@ import { putUint32LE, sizeUint, writeUint } from "../../proto/codec.ts";
 import { writeHardState } from "../../proto/generated/raftpb.ts";
 import type { Entry, HardState } from "../../raft/types.ts";
 import { crc32c } from "../crc32c.ts";
+import { checksumOfData } from "./entry-checksum.ts";
 
 export const METADATA = 1;
 export const ENTRY = 2;
@@ -223,7 +224,7 @@ export class RecordWriter {
       SCRATCH[at] = 0x22;
       at = writeUint(entry.data.length, SCRATCH, at + 1);
     }
-    this.#crc = crc32c(entry.data, crc32c(SCRATCH, this.#crc, at));
+    this.#crc = checksumOfData(entry, crc32c(SCRATCH, this.#crc, at));
     this.#header(ENTRY, at + entry.data.length);
     this.#appendScratch(at);
     this.#append(entry.data);
