@@ -43,6 +43,7 @@ export interface Backend {
   getMany(bucket: Bucket, keys: readonly string[]): Promise<readonly (Uint8Array | undefined)[]>;
   /** Defined while `get` often has to wait for the disk. */
   readonly slowReads?: SlowReads | undefined;
+  /** The store may keep the value without a copy, so it must not change. */
   put(bucket: Bucket, key: string, value: Uint8Array): void;
   /** Stages CONSISTENT_INDEX in `meta`, faster than `put`. Called for each entry. */
   putAppliedIndex(index: number): void;

@@ -112,8 +112,11 @@ export async function hashStore(source: RowSource, signal?: AbortSignal): Promis
   const checksum = new RowChecksum(0);
   for (const bucket of BUCKETS) {
     checksum.add(bucket, EMPTY);
-    for await (const rows of slices(source, bucket, undefined, HASHED_SLICE_ROWS)) {
-      for (const [key, value] of rows) if (bucket !== "meta" || !NOT_HASHED.has(key)) checksum.add(key, value);
+    const walk = bucket === "key" ? source.wholeRows : undefined;
+    const all = walk?.(undefined, HASHED_SLICE_ROWS, 0) ?? slices(source, bucket, undefined, HASHED_SLICE_ROWS);
+    for await (const rows of all) {
+      if (rows instanceof PackedRows) checksum.add("", rows.bytes);
+      else for (const [key, value] of rows) if (bucket !== "meta" || !NOT_HASHED.has(key)) checksum.add(key, value);
       signal?.throwIfAborted();
     }
   }

@@ -3,7 +3,7 @@
 import { Reader, writeUint } from "../../proto/codec.ts";
 import { crc32c, crc32cOfPart } from "../crc32c.ts";
 import { copy } from "../short-copy.ts";
-import { compress, uncompress } from "../snappy.ts";
+import { compress, JoinedStream, uncompress } from "../snappy.ts";
 import type { RowIndex } from "./row-index.ts";
 
 export const HEADER_BYTES = 12;
@@ -60,6 +60,22 @@ export function isIntact(block: Buffer): boolean {
 export function valuesOf(block: Buffer, valueBytes: number): Buffer {
   const body = bodyOf(block);
   return body.length === valueBytes ? body : uncompress(body);
+}
+
+/** Returns the values of several intact blocks in a new buffer, after `room` free bytes. */
+export function joinedValuesOf(
+  blocks: readonly (readonly [block: Buffer, valueBytes: number])[],
+  room: number,
+): Buffer {
+  const storedBytes = blocks.reduce((sum, [block]) => sum + block.length, 0);
+  const stream = new JoinedStream(room + storedBytes, 1 + blocks.length);
+  stream.addPlain(Buffer.alloc(room));
+  for (const [block, valueBytes] of blocks) {
+    const body = bodyOf(block);
+    if (body.length === valueBytes) stream.addPlain(body);
+    else stream.addCompressed(body);
+  }
+  return stream.uncompress();
 }
 
 /** The CRC-32C of one of the rows of an intact block. If the row is its whole body, that takes no second pass. */

@@ -8,14 +8,15 @@ import {
   checksumOf,
   directoryAt,
   directoryBytesOf,
-  encodeBlock,
   HEADER_BYTES,
   isIntact,
+  joinedValuesOf,
   maxBlockBytes,
   mayHaveChecksum,
   readDirectory,
   valuesOf,
 } from "./block.ts";
+import { BlockEncoder } from "./block-encoder.ts";
 import { BlockIndex } from "./block-index.ts";
 import { checksumError, invalidError, missingError, SCAN_BYTES, scanBlocks, unreadableError } from "./block-scan.ts";
 import { DamageError } from "./errors.ts";
@@ -43,6 +44,9 @@ export interface FileSettings {
   readonly onDamage?: (description: string) => void;
 }
 
+/** A row of this size has its own block, so that a read of a small row does not read it. */
+export const largeRowBytes = ({ blockBytes }: FileSettings): number => 4 * blockBytes;
+
 /** Called when the index has the rows of the block, from `firstRow` on. Returns these rows, or undefined if it is invalid. */
 export type BlockCheck = (block: Buffer, firstRow: number) => readonly Buffer[] | undefined;
 
@@ -55,8 +59,6 @@ const MAX_RECEIVED_DIRECTORY_BYTES = 128 << 10;
 const RESCUED_BLOCKS = 64;
 /** A step through the whole file has the size of this many writes, because its system calls cost more than checking one. */
 const STEP_WRITES = 4;
-/** After this many incompressible blocks, only one in this many is tried. That saves a third of the time of a write. */
-const UNCOMPRESSED_RUN = 16;
 /** A key file ends at this share of its segment. With such long keys, it would save little. */
 const KEY_FILE_SHARE = 1 / 4;
 
@@ -77,14 +79,15 @@ export class SegmentFile {
   readonly #settings: FileSettings;
   readonly #index: RowIndex;
   readonly #blocks = new BlockIndex();
+  readonly #encoder: BlockEncoder;
   /** Undefined until the first write of a new segment, and if the file is missing. */
   #file: DiskFile | undefined;
-  #uncompressed = 0;
 
   constructor(settings: FileSettings, name: string, index: RowIndex) {
     this.#settings = settings;
     this.name = name;
     this.#index = index;
+    this.#encoder = new BlockEncoder(settings, index);
     this.#indexFile = new IndexFile(settings.disk, this.#path, settings.repeatWrite);
     this.keyFile = new KeyFile(settings.disk, this.#path, settings.onKeyFileError);
   }
@@ -212,12 +215,11 @@ export class SegmentFile {
 
   readonly #addScanned = (block: Buffer): void => this.#addOutline(block, 0, directoryAt(block));
 
-  /** Writes the rows up to `to` - 1. `between` returns the values of the rows `from` to `to` - 1. */
+  /** Writes the rows up to `to` - 1. `between` returns the values of a block with the rows `from` to `to` - 1. */
   async append(to: number, between: (from: number, to: number) => Buffer): Promise<void> {
     const { disk, blockBytes, writeBytes, repeatWrite = writeOnce } = this.#settings;
     const index = this.#index;
-    // A row of this size has its own block, so that a read of a small row does not read it.
-    const largeBytes = 4 * blockBytes;
+    const largeBytes = largeRowBytes(this.#settings);
     this.#file ??= await repeatWrite(() => disk.create(this.#path));
     const file = this.#file;
     let memory = Buffer.alloc(0);
@@ -231,9 +233,10 @@ export class SegmentFile {
         const needed = maxBlockBytes(values.length, end - from);
         if (used + needed > memory.length) {
           if (used > 0) break;
-          memory = Buffer.allocUnsafeSlow(Math.max(needed, Math.min(writeBytes, 2 * between(from, to).length)));
+          const restBytes = index.start(to) - index.start(from);
+          memory = Buffer.allocUnsafeSlow(Math.max(needed, Math.min(writeBytes, 2 * restBytes)));
         }
-        const block = this.#encode(memory.subarray(used), values, from, end);
+        const block = this.#encoder.encode(memory.subarray(used), values, from, end);
         blocks.push([block, end]);
         if (this.#isNextOfKeyFile(this.bytes + used)) this.keyFile.add(block, index.split(values, from, end));
         used += block.length;
@@ -243,15 +246,6 @@ export class SegmentFile {
       // Only now may these rows be read from the file.
       for (const [block, endRow] of blocks) this.#blocks.add(block, endRow);
     }
-  }
-
-  #encode(out: Buffer, values: Buffer, from: number, to: number): Buffer {
-    const { minSaving } = this.#settings;
-    const isTried =
-      minSaving === 0 || this.#uncompressed < UNCOMPRESSED_RUN || this.#uncompressed % UNCOMPRESSED_RUN === 0;
-    const block = encodeBlock(out, values, this.#index, from, to, isTried ? minSaving : 1);
-    this.#uncompressed = block.length > values.length ? this.#uncompressed + 1 : 0;
-    return block;
   }
 
   #isNextOfKeyFile(offset: number): boolean {
@@ -344,14 +338,14 @@ export class SegmentFile {
     const blocks = this.#blocks;
     const [from, end] = [blocks.withRow(first), blocks.withRow(last) + 1];
     const { intact } = await this.#read(this.#file, from, end);
-    const base = this.#index.start(blocks.firstRow(from)) - room;
-    const bytes = Buffer.allocUnsafeSlow(this.#index.start(blocks.firstRow(end)) - base);
+    const checked: [block: Buffer, valueBytes: number][] = [];
     for (let block = from; block < end; block++) {
-      const checked = intact(block);
-      if (checked === undefined) return undefined;
-      bytes.set(this.#valuesOf(block, checked), this.#index.start(blocks.firstRow(block)) - base);
+      const bytes = intact(block);
+      if (bytes === undefined) return undefined;
+      checked.push([bytes, this.#valueBytesOf(block)]);
     }
-    return { bytes, start: this.#index.start(first) - base };
+    const start = room + this.#index.start(first) - this.#index.start(blocks.firstRow(from));
+    return { bytes: joinedValuesOf(checked, room), start };
   }
 
   /** Yields the blocks from one offset to another, some writes at a time. Rejects with DamageError. */
@@ -453,8 +447,11 @@ export class SegmentFile {
   }
 
   #valuesOf(block: number, bytes: Buffer): Buffer {
-    const index = this.#index;
-    return valuesOf(bytes, index.start(this.#blocks.firstRow(block + 1)) - index.start(this.#blocks.firstRow(block)));
+    return valuesOf(bytes, this.#valueBytesOf(block));
+  }
+
+  #valueBytesOf(block: number): number {
+    return this.#index.start(this.#blocks.firstRow(block + 1)) - this.#index.start(this.#blocks.firstRow(block));
   }
 
   #valueIn(values: Buffer, block: number, row: number): Buffer {

@@ -2,7 +2,8 @@ import type { LostBlock } from "../backend.ts";
 import type { ChunkReader } from "../chunk-reader.ts";
 import { isRevisionKey, mainOf, revisionKey } from "../schema.ts";
 import { changeOf, RowIndex, RowSet } from "./row-index.ts";
-import { type BlockCheck, type FileSettings, SegmentFile } from "./segment-file.ts";
+import { type BlockCheck, type FileSettings, largeRowBytes, SegmentFile } from "./segment-file.ts";
+import { Tail } from "./tail.ts";
 
 /** The rows of a segment at some time: the first `rows`, except the dropped ones. */
 export interface SegmentState {
@@ -46,18 +47,16 @@ export class Segment {
   #droppedSize = 0;
   /** Undefined if the segment has changed since `state` was last read. */
   #state: SegmentState | undefined = this.committed;
-  /** The values from the row #tailRow on. */
-  #tail = Buffer.alloc(0);
-  #tailRow = 0;
+  readonly #tail: Tail;
 
   constructor(settings: FileSettings, name: string) {
     this.file = new SegmentFile(settings, name, this.index);
+    this.#tail = new Tail(this.index, largeRowBytes(settings));
   }
 
   /** Opens an existing segment with its `record`. Rejects with DamageError. */
   async open(record: Buffer, usesKeyFile: boolean): Promise<void> {
     await this.file.open(bytesOfRecord(record), record.readUInt32LE(4), usesKeyFile);
-    this.#tailRow = this.index.count;
     new RowSet(record.subarray(RECORD_BYTES)).visit((row) => this.drop(row));
     this.#state = undefined;
     this.committed = this.state;
@@ -67,7 +66,6 @@ export class Segment {
   /** Fills a segment with the rest of a file of another store. Its rows are not committed yet. Rejects with DamageError. */
   async receive(input: ChunkReader, bytes: number, checksum: number, isValid: BlockCheck): Promise<void> {
     await this.file.receive(input, bytes, checksum, isValid);
-    this.#tailRow = this.index.count;
     this.#state = undefined;
   }
 
@@ -105,44 +103,23 @@ export class Segment {
     );
   }
 
+  /** A large value is not copied, so it must not change. */
   append(main: number, change: number, value: Uint8Array): void {
-    const used = this.#tailAt(this.index.count);
-    if (used + value.length > this.#tail.length) this.#moveTail(this.#tailRow, 2 * (used + value.length));
-    this.#tail.set(value, used);
+    this.#tail.append(value);
     this.index.add(main, change, value.length);
     this.#state = undefined;
   }
 
-  #tailAt(row: number): number {
-    return this.index.start(row) - this.index.start(this.#tailRow);
-  }
-
-  #tailValues(from: number, to: number): Buffer {
-    return this.#tail.subarray(this.#tailAt(from), this.#tailAt(to));
-  }
-
-  /** Keeps the values from this row on, in a buffer of this size. */
-  #moveTail(row: number, bytes: number): void {
-    const kept = this.#tailValues(row, this.index.count);
-    if (bytes !== this.#tail.length) this.#tail = Buffer.allocUnsafeSlow(bytes);
-    this.#tail.set(kept);
-    this.#tailRow = row;
-  }
-
   /** Writes the first `rows` rows to the file, without a sync. */
   async write(rows: number): Promise<void> {
-    const used = this.#tailAt(this.index.count);
-    await this.file.append(rows, (from, to) => this.#tailValues(from, to));
-    const left = this.#tailValues(rows, this.index.count).length;
-    // The next flush probably needs as much memory as this one.
-    const isKept = !this.isSealed && 4 * used >= this.#tail.length;
-    this.#moveTail(rows, isKept ? this.#tail.length : left);
+    await this.file.append(rows, (from, to) => this.#tail.values(from, to));
+    this.#tail.removeBefore(rows, !this.isSealed);
   }
 
   /** No more rows will be added. */
   seal(): void {
     this.isSealed = true;
-    if (this.#tailRow === this.index.count) this.#moveTail(this.#tailRow, 0);
+    if (this.#tail.isEmpty) this.#tail.removeBefore(this.index.count, false);
   }
 
   get isDamaged(): boolean {
@@ -178,13 +155,13 @@ export class Segment {
 
   /** The result is only valid until the next call of any method. Throws DamageError. */
   valueNow(row: number): Buffer {
-    return row < this.file.rows ? this.file.valueNow(row) : this.#tailValues(row, row + 1);
+    return row < this.file.rows ? this.file.valueNow(row) : this.#tail.values(row, row + 1);
   }
 
   /** Returns the values of these rows, which must ascend. Rejects with DamageError. */
   async values(rows: readonly number[]): Promise<Buffer[]> {
     const written = rows.filter((row) => row < this.file.rows);
-    const staged = rows.slice(written.length).map((row) => Buffer.from(this.#tailValues(row, row + 1)));
+    const staged = rows.slice(written.length).map((row) => Buffer.from(this.#tail.values(row, row + 1)));
     return written.length === 0 ? staged : (await this.file.values(written)).concat(staged);
   }
 }

@@ -4,7 +4,7 @@ import { planBolt, writeBolt } from "../../storage/bbolt/writer.ts";
 import { MemoryDisk } from "../../storage/disk/memory-disk.ts";
 import { createHashKv } from "../../storage/mvcc/hash.ts";
 import type { Mvcc } from "../../storage/mvcc/mvcc.ts";
-import { hashKv, restoreMvcc } from "../../storage/mvcc-walk.ts";
+import { hashKv, hashStore, restoreMvcc } from "../../storage/mvcc-walk.ts";
 import { PackedRows } from "../../storage/packed-rows.ts";
 import { slices } from "../../storage/row-slices.ts";
 import { revisionKey, tombstoneKey } from "../../storage/schema.ts";
@@ -64,6 +64,7 @@ test.each([1, 2, 3])(
       expect(packed.filter((row) => row < revisionKey(701, 0))).toEqual([]);
     }
     expect((await fileOf(snapshot)).equals(await fileOf({ range: snapshot.range }))).toBe(true);
+    expect(await hashStore(snapshot)).toBe(await hashStore({ range: snapshot.range }));
     for (const compacted of [-1, 700]) {
       for (const revision of [701, 1_500, mvcc.currentRevision]) {
         const expected = createHashKv(mvcc, revision, compacted);
@@ -87,5 +88,6 @@ test("a damaged block ends a database file and a hash", async () => {
   const { store, mvcc } = await filled(1, disk);
   await (await disk.open("/state/000002.seg"))?.write(Buffer.from("damage"), 2_000);
   await expect(fileOf(store.snapshot())).rejects.toThrow("000002.seg has a wrong checksum");
+  await expect(hashStore(store.snapshot())).rejects.toThrow("000002.seg has a wrong checksum");
   await expect(hashKv(store, mvcc, mvcc.currentRevision, -1)).rejects.toThrow("000002.seg has a wrong checksum");
 });

@@ -21,3 +21,14 @@ test.each<[string, (random: Random, row: number) => Uint8Array]>([
   await copy.load(original.snapshot(), () => undefined);
   expect(copy.inUseBytes).toBeLessThanOrEqual(original.inUseBytes);
 });
+
+test("a large text is compressed after any number of encrypted values", async () => {
+  const [store, random] = [await open(), createRandom(1)];
+  let row = 0;
+  for (const run of [1, 5, 20]) {
+    for (let i = 0; i < run; i++) store.put("key", revisionKey(++row, 0), noise(random, 100_000));
+    store.put("key", revisionKey(++row, 0), Buffer.alloc(100_000, "text"));
+    await store.flush();
+    expect(store.diskBytesOf?.(revisionKey(row, 0))).toBeLessThan(10_000);
+  }
+});
