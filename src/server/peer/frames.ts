@@ -30,8 +30,11 @@ export interface FrameLayout {
   reset?(): void;
 }
 
-/** Allocated at once for an announced length. Beyond that, the buffer grows with the data that arrives. */
-const TRUSTED_BYTES = 1024 * 1024;
+/**
+ * Allocated at once for an announced length, and enough for the largest request by default. Beyond that, the buffer grows with the
+ * data that arrives.
+ */
+const TRUSTED_BYTES = 2 << 20;
 const SMALLEST_BYTES = 512;
 
 export class FrameAssembler {

@@ -166,7 +166,8 @@ function layout(maxBytes: number): FrameLayout {
         const size = readUint64(bytes, start + walked, maxBytes, "entry length");
         const end = walked + NUMBER_BYTES + size;
         if (end > maxBytes) throw new DecodeError(`peer stream: frame is over ${maxBytes}`);
-        if (available < end) return end;
+        // A number follows each entry. Without room for it, the buffer of a large entry would have to grow.
+        if (available < end) return end + NUMBER_BYTES;
         walked = end;
       }
       return walked + NUMBER_BYTES;
