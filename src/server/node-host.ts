@@ -167,6 +167,7 @@ export async function createNodeHost(
       const keepHeapHeadroom = heapHeadroomKeeper(pressure.limitBytes);
       pressure.watch(memory, env, log, (areKept, residentBytes) => {
         store?.keepCache?.(areKept);
+        memory.collectIfBuffersGrew();
         keepHeapHeadroom();
         memory.returnIfIdle(residentBytes);
       });
@@ -206,7 +207,7 @@ export async function createNodeHost(
         listCacheBytes,
         loadBytes,
         largeBytes: isForRepair ? Number.POSITIVE_INFINITY : limits.largeStoreBytes,
-        onMuchRead: pressure.checkNow,
+        onMuchCopied: pressure.checkNow,
         ...(onFailure !== undefined && { repeatWrite: fullDisk.repeatWrite }),
         onKeyFileError: (error) =>
           log.warn({ error: String(error) }, "could not use a key file; starts and hashes take longer"),

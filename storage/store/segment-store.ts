@@ -38,8 +38,8 @@ export interface StoreSettings extends SegmentSettings {
   readonly isForRepair?: boolean | undefined;
   /** New rows go into new segments, so that the existing files stay as they are. */
   readonly isSealed?: boolean;
-  /** Called whenever `get` has read READ_REPORT_BYTES more. Their copies can pile up faster than a timer notices. */
-  readonly onMuchRead?: () => void;
+  /** Called whenever `get` and `put` have handled REPORT_BYTES more. Copies of values can pile up faster than a timer notices. */
+  readonly onMuchCopied?: () => void;
   /** In milliseconds. */
   readonly now: () => number;
   /** Called once, with the first error of the open store. The operation itself also fails. The member must then stop. */
@@ -61,7 +61,7 @@ const DEFAULTS: Omit<StoreSettings, "disk" | "directory"> = {
   now: () => performance.now(),
 };
 
-const READ_REPORT_BYTES = 2 << 20;
+const REPORT_BYTES = 2 << 20;
 const LOADED_ROWS = 1_000;
 /** The memory of a staged row of the table besides its bytes: a string, a buffer and a place in a map. */
 const ROW_OVERHEAD_BYTES = 200;
@@ -83,7 +83,7 @@ export class SegmentStore implements Backend {
   readonly #nextSlice: TableFile["nextSlice"];
   /** Each entry sets it, so it is only added to the table when it is needed there. */
   #appliedIndex: number | undefined;
-  #readBytes = 0;
+  #copiedBytes = 0;
   #stagedBytes = 0;
   #flushingBytes = 0;
   #flush: Promise<void> | undefined;
@@ -133,10 +133,10 @@ export class SegmentStore implements Backend {
     const main = mainOf(key);
     const change = changeOf(key);
     const cached = this.#cache.get(main, change);
-    if (cached !== undefined) return cached;
-    if (this.#readBytes >= READ_REPORT_BYTES) {
-      this.#readBytes = 0;
-      this.#settings.onMuchRead?.();
+    this.#reportCopies();
+    if (cached !== undefined) {
+      this.#copiedBytes += cached.length;
+      return cached;
     }
     const { segments } = this.#files;
     const segment = segments.find(main, change);
@@ -144,11 +144,17 @@ export class SegmentStore implements Backend {
     const row = segments.foundRow;
     try {
       const value = this.#files.isLarge ? this.#delays.timed(() => segment.valueNow(row)) : segment.valueNow(row);
-      this.#readBytes += value.length;
+      this.#copiedBytes += value.length;
       return this.#cache.add(main, change, value);
     } catch (error) {
       throw this.#failed(error);
     }
+  }
+
+  #reportCopies(): void {
+    if (this.#copiedBytes < REPORT_BYTES) return;
+    this.#copiedBytes = 0;
+    this.#settings.onMuchCopied?.();
   }
 
   get slowReads(): SlowReads | undefined {
@@ -227,6 +233,8 @@ export class SegmentStore implements Backend {
     if (bucket === "key") this.#files.segments.append(key, value);
     else this.#currentTable().stage(rowOf(bucket, key), value);
     this.#stagedBytes += key.length + value.length + (bucket === "key" ? 1 : ROW_OVERHEAD_BYTES);
+    this.#copiedBytes += value.length;
+    this.#reportCopies();
   }
 
   putAppliedIndex(index: number): void {

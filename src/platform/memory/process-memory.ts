@@ -1,17 +1,19 @@
 import { existsSync, openSync, readSync } from "node:fs";
 import { performance } from "node:perf_hooks";
-import { setFlagsFromString } from "node:v8";
+import { getHeapStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import type { Logger } from "../logging/log.ts";
 import { loadKoffi } from "../process/koffi.ts";
 import { isTested } from "../process/tested-engines.ts";
 import { idleReturn } from "./idle-return.ts";
 import type { ProcessMemory } from "./pressure.ts";
+import { youngBuffersCollector } from "./young-buffers.ts";
 
 const STATUS = "/proc/self/status";
 
 interface OwnMemory extends ProcessMemory {
   returnIfIdle(residentBytes: number): void;
+  collectIfBuffersGrew(): void;
 }
 
 type Collect = ProcessMemory["collect"];
@@ -20,22 +22,31 @@ type Collect = ProcessMemory["collect"];
 export function processMemory(log?: Logger): OwnMemory | undefined {
   const isLinux = process.platform === "linux";
   if (isLinux && !existsSync(STATUS)) return undefined;
-  let tools: { collect: Collect; trim: (() => void) | undefined } | undefined;
+  let collector: Collect | undefined;
+  let trim: (() => void) | undefined;
   /** It is logged only when memory is short. */
   let trimError: string | undefined;
   const collect: Collect = (objects) => {
-    tools ??= { collect: loadCollector(), trim: isLinux ? loadTrim((error) => (trimError = error)) : undefined };
-    tools.collect(objects);
-    tools.trim?.();
+    collector ??= loadCollector();
+    collector(objects);
+  };
+  const collectAndTrim: Collect = (objects) => {
+    if (isLinux) trim ??= loadTrim((error) => (trimError = error));
+    collect(objects);
+    trim?.();
   };
   return {
     residentBytes: isLinux ? statusReader() : process.memoryUsage.rss,
     collect(objects) {
-      collect(objects);
+      collectAndTrim(objects);
       if (trimError) log?.warn({ error: trimError }, "cannot ask the C library to return free memory to the system");
       trimError = undefined;
     },
-    returnIfIdle: idleReturn(() => collect("young"), {
+    collectIfBuffersGrew: youngBuffersCollector(
+      () => collect("young"),
+      () => getHeapStatistics().external_memory,
+    ),
+    returnIfIdle: idleReturn(() => collectAndTrim("young"), {
       now: () => performance.now(),
       busyMs: () => performance.eventLoopUtilization().active,
     }),
@@ -70,12 +81,12 @@ function loadCollector(): Collect {
 }
 
 /** glibc keeps freed memory in its arenas, unless it is at their end. */
-function loadTrim(onError: (error: string) => void): (() => void) | undefined {
+function loadTrim(onError: (error: string) => void): () => void {
   try {
     const trim = loadKoffi().load(null).func("int malloc_trim(size_t pad)");
     return () => trim(0);
   } catch (error) {
     onError(String(error));
-    return undefined;
+    return () => undefined;
   }
 }
