@@ -169,7 +169,7 @@ export interface BackendSnapshot {
   range(bucket: Bucket, from: string, to: string | undefined, limit: number): Promise<Rows>;
   /** The sizes of the key and of the value of each row of the bucket `key` from `from` on, in slices. It does not read the disk. */
   readonly keySizes?: ((from: string) => AsyncIterable<readonly number[]>) | undefined;
-  /** Like `slices` for the bucket `key`. Small rows above the revision `packedAbove` may come packed, in longer slices. */
+  /** Like `slices` for the bucket `key`. With `mayPack`, small rows may come packed, in longer slices. */
   readonly wholeRows?: KeyWalk<WholeRows> | undefined;
   /** The same, but pairs may lack their values. Only a large store has it. */
   readonly keyRows?: KeyWalk<KeyRows> | undefined;
@@ -213,7 +213,7 @@ export type WholeRows = Rows | PackedRows;
 
 export type KeyRows = WholeRows | readonly Stub[];
 
-export type KeyWalk<Slice> = (to: string | undefined, sliceRows: number, packedAbove?: number) => AsyncIterable<Slice>;
+export type KeyWalk<Slice> = (to: string | undefined, sliceRows: number, mayPack?: boolean) => AsyncIterable<Slice>;
 
 /** The part of a snapshot that is needed to read all rows. A database file also implements it (bbolt/reader.ts). */
 export type RowSource = Pick<BackendSnapshot, "range" | "keySizes" | "wholeRows">;

@@ -15,7 +15,7 @@ import { scratchStore } from "./store/memory-store.ts";
  * whatever is applied meanwhile.
  */
 const SLICE_ROWS = 1_000;
-/** Hashing a slice takes about 0.3 ms. It is kept short, because each step of another request may wait for one. */
+/** Hashing a slice takes less than 1 ms. It is kept short, because each step of another request may wait for one. */
 const HASHED_SLICE_ROWS = 250;
 
 /** The rows of the bucket `key` below `to`, without their values where the store can do that. */
@@ -23,10 +23,10 @@ function keyRows(
   snapshot: BackendSnapshot,
   to: string | undefined,
   sliceRows: number,
-  packedAbove?: number,
+  mayPack?: boolean,
 ): AsyncIterable<KeyRows> {
   const walk = snapshot.keyRows ?? snapshot.wholeRows;
-  return walk?.(to, sliceRows, packedAbove) ?? slices(snapshot, "key", to, sliceRows);
+  return walk?.(to, sliceRows, mayPack) ?? slices(snapshot, "key", to, sliceRows);
 }
 
 function addAll(rows: KeyRows, target: MvccRestore | KvHash): void {
@@ -113,7 +113,7 @@ export async function hashStore(source: RowSource, signal?: AbortSignal): Promis
   for (const bucket of BUCKETS) {
     checksum.add(bucket, EMPTY);
     const walk = bucket === "key" ? source.wholeRows : undefined;
-    const all = walk?.(undefined, HASHED_SLICE_ROWS, 0) ?? slices(source, bucket, undefined, HASHED_SLICE_ROWS);
+    const all = walk?.(undefined, HASHED_SLICE_ROWS, true) ?? slices(source, bucket, undefined, HASHED_SLICE_ROWS);
     for await (const rows of all) {
       if (rows instanceof PackedRows) checksum.add("", rows.bytes);
       else for (const [key, value] of rows) if (bucket !== "meta" || !NOT_HASHED.has(key)) checksum.add(key, value);
@@ -137,7 +137,7 @@ async function hashKeys(
   const snapshot = backend.snapshot();
   const pin = mvcc.pin(Math.min(revision, compactRevision));
   try {
-    for await (const rows of keyRows(snapshot, revisionKey(revision + 1, 0), HASHED_SLICE_ROWS, compactRevision)) {
+    for await (const rows of keyRows(snapshot, revisionKey(revision + 1, 0), HASHED_SLICE_ROWS, true)) {
       if (rows instanceof PackedRows) hash.packed(rows);
       else addAll(rows, hash);
       signal?.throwIfAborted();

@@ -91,6 +91,15 @@ export function putRevisionKey(main: number, sub: number, isTombstone: boolean, 
   return at + REVISION_KEY_BYTES + 1;
 }
 
+/** The main revision of a key that `putRevisionKey` has written at this position. */
+export function mainAt(bytes: DataView, at: number): number {
+  return joinWords(bytes.getUint32(at), bytes.getUint32(at + 4));
+}
+
+export function subAt(bytes: DataView, at: number): number {
+  return bytes.getUint32(at + 13);
+}
+
 export function tombstoneKey(main: number, sub: number): string {
   return revisionKey(main, sub) + TOMBSTONE_MARK;
 }
@@ -115,9 +124,11 @@ export function isRevisionKey(key: string): boolean {
 }
 
 function uint64At(key: string, at: number): number {
-  const high = uint32At(key, at);
+  return joinWords(uint32At(key, at), uint32At(key, at + 4));
+}
+
+function joinWords(high: number, low: number): number {
   assert(high <= 0x1f_ffff, "a stored revision is beyond the safe integers");
-  const low = uint32At(key, at + 4);
   // A multiplication makes V8 store the sum as a double, even if it is small, and gives objects with this field another
   // hidden class.
   return high === 0 ? low : high * TWO_32 + low;

@@ -78,7 +78,7 @@ export async function* writeBolt(plan: BoltPlan, source: RowSource): AsyncGenera
       }
     };
     const walk = name === "key" ? source.wholeRows : undefined;
-    for await (const rows of walk?.(undefined, SLICE_ROWS, 0) ?? slices(source, name, undefined, SLICE_ROWS)) {
+    for await (const rows of walk?.(undefined, SLICE_ROWS, true) ?? slices(source, name, undefined, SLICE_ROWS)) {
       if (rows instanceof PackedRows) tree.addPacked(rows);
       else tree.add(rows);
       writePages();

@@ -1,7 +1,16 @@
 import { EMPTY, putLatin1 } from "../../proto/codec.ts";
 import type { PackedRows, Stub, WholeRow } from "../backend.ts";
 import { crc32c, crc32cJoined } from "../crc32c.ts";
-import { isTombstoneKey, mainOf, revisionKey, subOf, tombstoneKey } from "../schema.ts";
+import {
+  isTombstoneKey,
+  mainAt,
+  mainOf,
+  REVISION_KEY_BYTES,
+  revisionKey,
+  subAt,
+  subOf,
+  tombstoneKey,
+} from "../schema.ts";
 import type { KeyVersion, Mvcc } from "./mvcc.ts";
 import { storedKey } from "./stored-pair.ts";
 
@@ -92,26 +101,45 @@ export class KvHash {
     const main = mainOf(rowKey);
     if (main > this.#revision) return;
     const isTombstone = isTombstoneKey(rowKey);
+    const counts = this.#counts(main, subOf(rowKey), isTombstone, value, 0, value.length);
+    if (counts) this.#sum.add(rowKey, value, whole);
+    if (this.#sumIfNothingKept === undefined) return;
     if (main > this.#compactRevision) {
-      if (this.#sumIfNothingKept !== undefined) this.#noteKept(rowKey, main, isTombstone, value);
-      this.#sum.add(rowKey, value, whole);
+      this.#noteKept(rowKey, main, isTombstone, value);
       this.#sumIfNothingKept?.add(rowKey, value, whole);
-      return;
-    }
-    if (isTombstone) return;
-    const key = storedKey(value);
-    if (isAt(this.#mvcc.get(key, this.#revision), rowKey)) {
+    } else if (counts) {
       this.#sumIfNothingKept = undefined;
-      this.#sum.add(rowKey, value, whole);
-    } else if (this.#sumIfNothingKept !== undefined && isAt(this.#mvcc.get(key, this.#compactRevision), rowKey)) {
+    } else if (!isTombstone && isAt(this.#mvcc.get(storedKey(value), this.#compactRevision), main, subOf(rowKey))) {
       this.#sumIfNothingKept.add(rowKey, value, whole);
     }
   }
 
+  /** Whether a row counts if the keep-set is not empty. Its value is in `bytes` from `from` to `to` - 1. */
+  #counts(main: number, sub: number, isTombstone: boolean, bytes: Uint8Array, from: number, to: number): boolean {
+    if (main > this.#revision) return false;
+    if (main > this.#compactRevision) return true;
+    return !isTombstone && isAt(this.#mvcc.get(storedKey(bytes, from, to), this.#revision), main, sub);
+  }
+
+  /** Like `row` for each of them. Neighbours that count are added together. */
   packed(rows: PackedRows): void {
-    const doAllCount = mainOf(rows.firstKey) > this.#compactRevision && mainOf(rows.lastKey) <= this.#revision;
-    if (doAllCount && this.#sumIfNothingKept === undefined) this.#sum.add("", rows.bytes);
-    else for (const [key, value] of rows) this.row(key, value);
+    if (this.#sumIfNothingKept !== undefined) {
+      for (const [key, value] of rows) this.row(key, value);
+      return;
+    }
+    const { bytes, sizes } = rows;
+    const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+    let start = 0;
+    for (let i = 0, at = 0; i < sizes.length; i += 2) {
+      const valueAt = at + (sizes[i] as number);
+      const end = valueAt + (sizes[i + 1] as number);
+      if (!this.#counts(mainAt(view, at), subAt(view, at), valueAt - at > REVISION_KEY_BYTES, bytes, valueAt, end)) {
+        if (at > start) this.#sum.add("", bytes.subarray(start, at));
+        start = end;
+      }
+      at = end;
+    }
+    this.#sum.add("", bytes.subarray(start));
   }
 
   stub(stub: Stub): void {
@@ -122,7 +150,7 @@ export class KvHash {
   #noteKept(rowKey: string, main: number, isTombstone: boolean, value: Uint8Array): void {
     const isKept = isTombstone
       ? this.#keepsTombstones && main === this.#revision
-      : isAt(this.#mvcc.get(storedKey(value), this.#revision), rowKey);
+      : isAt(this.#mvcc.get(storedKey(value), this.#revision), main, subOf(rowKey));
     if (isKept) this.#sumIfNothingKept = undefined;
   }
 
@@ -144,6 +172,6 @@ function existsAmongFirst(mvcc: Mvcc, revision: number): boolean {
   return exists;
 }
 
-function isAt(version: KeyVersion | undefined, rowKey: string): boolean {
-  return version !== undefined && version.mod.main === mainOf(rowKey) && version.mod.sub === subOf(rowKey);
+function isAt(version: KeyVersion | undefined, main: number, sub: number): boolean {
+  return version !== undefined && version.mod.main === main && version.mod.sub === sub;
 }

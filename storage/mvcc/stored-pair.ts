@@ -37,10 +37,10 @@ export class DeleteEvent implements KeyEvent {
 }
 
 /** Returns the key of a stored row without decoding the rest. The key is the first field. */
-export function storedKey(row: Uint8Array): string {
-  if (row[0] !== KEY_TAG) return decodeRow(row).key;
-  const reader = new Reader(row);
-  reader.position = 1;
+export function storedKey(row: Uint8Array, from = 0, to = row.length): string {
+  if (from === to || row[from] !== KEY_TAG) return decodeRow(row.subarray(from, to)).key;
+  const reader = new Reader(row, to);
+  reader.position = from + 1;
   return reader.latin1();
 }
 

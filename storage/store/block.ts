@@ -3,7 +3,7 @@
 import { Reader, writeUint } from "../../proto/codec.ts";
 import { crc32c, crc32cOfPart } from "../crc32c.ts";
 import { copy } from "../short-copy.ts";
-import { compress, JoinedStream, uncompress } from "../snappy.ts";
+import { compress, uncompress, uncompressAll } from "../snappy.ts";
 import type { RowIndex } from "./row-index.ts";
 
 export const HEADER_BYTES = 12;
@@ -67,15 +67,21 @@ export function joinedValuesOf(
   blocks: readonly (readonly [block: Buffer, valueBytes: number])[],
   room: number,
 ): Buffer {
-  const storedBytes = blocks.reduce((sum, [block]) => sum + block.length, 0);
-  const stream = new JoinedStream(room + storedBytes, 1 + blocks.length);
-  stream.addPlain(Buffer.alloc(room));
-  for (const [block, valueBytes] of blocks) {
-    const body = bodyOf(block);
-    if (body.length === valueBytes) stream.addPlain(body);
-    else stream.addCompressed(body);
+  const bodies = blocks.map(([block, valueBytes]) => ({ body: bodyOf(block), valueBytes }));
+  const sizeOf = (some: typeof bodies): number => some.reduce((sum, { valueBytes }) => sum + valueBytes, 0);
+  const compressed = bodies.filter(({ body, valueBytes }) => body.length !== valueBytes);
+  const plain = uncompressAll(
+    compressed.map(({ body }) => body),
+    sizeOf(compressed),
+  );
+  const values = Buffer.allocUnsafeSlow(room + sizeOf(bodies));
+  let [at, plainAt] = [room, 0];
+  for (const { body, valueBytes } of bodies) {
+    if (body.length === valueBytes) values.set(body, at);
+    else plainAt += plain.copy(values, at, plainAt, plainAt + valueBytes);
+    at += valueBytes;
   }
-  return stream.uncompress();
+  return values;
 }
 
 /** The CRC-32C of one of the rows of an intact block. If the row is its whole body, that takes no second pass. */

@@ -352,7 +352,7 @@ export class SegmentStore implements Backend {
       keySizes: (from) => sizesOf(states, from, this.#nextSlice),
       wholeRows: (...walk) => this.#walk(states, (state) => wholeRowsOf(state, ...walk)),
       keyRows: this.#files.isLarge
-        ? (to, rows, above) => this.#walk(states, (state) => keyRowsOf(state, to, rows, above))
+        ? (to, rows, mayPack) => this.#walk(states, (state) => keyRowsOf(state, to, rows, mayPack))
         : undefined,
       files: filesOf(states, (error) => this.#copyFailed(error)),
       close: async () => {

@@ -56,14 +56,13 @@ export function wholeRowsOf(
   state: SegmentState,
   to: string | undefined,
   sliceRows: number,
-  packedAbove = Number.POSITIVE_INFINITY,
+  mayPack = false,
   from = 0,
 ): AsyncIterable<WholeRows> {
   const { segment } = state;
   const end = endOf(state, to);
   let next = from;
   return readAhead(async (): Promise<WholeRows> => {
-    const mayPack = next < end && segment.index.main(next) > packedAbove;
     let rows = mayPack ? keptRows(state, next, Math.min(end, segment.file.rows), PACKED_GAIN * sliceRows) : [];
     const packed = await packedOf(segment, rows);
     if (packed === undefined) rows = keptRows(state, next, end, sliceRows);
@@ -123,7 +122,7 @@ export async function* keyRowsOf(
   state: SegmentState,
   to: string | undefined,
   sliceRows: number,
-  packedAbove: number | undefined,
+  mayPack: boolean | undefined,
 ): AsyncGenerator<KeyRows, void, undefined> {
   const { index, file } = state.segment;
   const end = endOf(state, to);
@@ -142,5 +141,5 @@ export async function* keyRowsOf(
     yield stubs;
     if (row >= end) return;
   }
-  yield* wholeRowsOf(state, to, sliceRows, packedAbove, row);
+  yield* wholeRowsOf(state, to, sliceRows, mayPack, row);
 }

@@ -58,10 +58,10 @@ test.each([1, 2, 3])(
     const { store, mvcc } = await filled(seed);
     const snapshot = store.snapshot();
     for (const to of [undefined, revisionKey(1_500, 1)]) {
-      const { rows, packed } = await rowsOf(snapshot.wholeRows?.(to, 50, 700));
+      const { rows, packed } = await rowsOf(snapshot.wholeRows?.(to, 50, true));
       expect(rows).toEqual((await rowsOf(slices(snapshot, "key", to, 50))).rows);
       expect(packed.length).toBeGreaterThan(1_000);
-      expect(packed.filter((row) => row < revisionKey(701, 0))).toEqual([]);
+      expect((await rowsOf(snapshot.wholeRows?.(to, 50))).packed).toEqual([]);
     }
     expect((await fileOf(snapshot)).equals(await fileOf({ range: snapshot.range }))).toBe(true);
     expect(await hashStore(snapshot)).toBe(await hashStore({ range: snapshot.range }));
@@ -80,7 +80,9 @@ test("packed rows keep revisions above 32 bits", async () => {
   const keys = [revisionKey(2 ** 32 - 1, 70_000), tombstoneKey(2 ** 32, 0), revisionKey(2 ** 52 + 3, 2 ** 30)];
   for (const key of keys) store.put("key", key, Buffer.from("v"));
   await store.flush();
-  expect((await rowsOf(store.snapshot().wholeRows?.(undefined, 10, 0))).packed).toEqual(keys.map((key) => `${key}v`));
+  expect((await rowsOf(store.snapshot().wholeRows?.(undefined, 10, true))).packed).toEqual(
+    keys.map((key) => `${key}v`),
+  );
 });
 
 test("a damaged block ends a database file and a hash", async () => {
