@@ -34,7 +34,7 @@ export interface FrameLayout {
  * Allocated at once for an announced length, and enough for the largest request by default. Beyond that, the buffer grows with the
  * data that arrives.
  */
-const TRUSTED_BYTES = 2 << 20;
+const TRUSTED_BYTES = 1_792 << 10;
 const SMALLEST_BYTES = 512;
 
 export class FrameAssembler {
