@@ -15,7 +15,7 @@ import { httpUrlsOf } from "../production/cluster.ts";
 import type { Callers, Row, Setting } from "./rows.ts";
 
 /** For the preparation of a row, and for the last operations and checks of a turn. */
-const GRACE_SECONDS = 90;
+const GRACE_SECONDS = 300;
 /** The first path of a method wins, because the others are outdated. */
 const JSON_PATHS = Object.fromEntries([...gatewayRoutes].reverse().map(([path, method]) => [method, path]));
 
