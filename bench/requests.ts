@@ -77,7 +77,7 @@ async function runSetting(
   const seconds = options.seconds ?? SETTINGS[setting].seconds;
   console.error(`starting the clusters of the setting "${setting}"`);
   await withClusters(chosenStores(options, setting === "production" ? certificates : undefined), async (stores) => {
-    await Promise.all(stores.map((store) => go.prepare("fill", store, setting)));
+    for (const store of stores) await go.prepare("fill", store, setting);
     const plan = { stores, go, results, seconds, leadInSeconds: LEAD_IN * seconds, turns: options.turns, signal };
     // Node compiles a function after thousands of calls. etcd is compiled in advance.
     const warmUp = {
