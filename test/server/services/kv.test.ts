@@ -255,11 +255,12 @@ describe("the memory of running reads", () => {
 
   it("values that are read for sorting count as long as they are held", async () => {
     fill(11);
-    await expect(start({ sortTarget: Target.VALUE, sortOrder: Order.ASCEND, limit: 1 })).rejects.toMatchObject(
-      tooLarge,
-    );
+    const first = (limit: number) => start({ sortTarget: Target.VALUE, sortOrder: Order.ASCEND, limit });
+    // A sort holds up to twice its limit.
+    await expect(first(6)).rejects.toMatchObject(tooLarge);
+    expect((await first(1)).kvs.length).toBe(1);
     fake.session.delete("k0");
-    expect((await start({ sortTarget: Target.VALUE, sortOrder: Order.ASCEND, limit: 1 })).kvs.length).toBe(1);
+    expect((await first(6)).kvs.length).toBe(6);
   });
 });
 

@@ -1,4 +1,4 @@
-import { decode, EMPTY, encode } from "../../../../proto/codec.ts";
+import { EMPTY, encode } from "../../../../proto/codec.ts";
 import { type RangeRequest, RangeResponse, ResponseHeader } from "../../../../proto/generated/etcdserverpb.ts";
 import { KeyValue } from "../../../../proto/generated/mvccpb.ts";
 import type { KeyVersion, Mvcc } from "../../../../storage/mvcc/mvcc.ts";
@@ -13,22 +13,14 @@ import type { Server } from "../../member/server.ts";
 import { PAIR_CHARGE_BYTES } from "../../state/answer.ts";
 import { KeyCursor } from "../../state/key-cursor.ts";
 import type { Leases } from "../../state/machine.ts";
-import {
-  isKeyOrder,
-  type RangeResult,
-  type RangeSelection,
-  rangeValue,
-  upToLimit,
-  valueOrder,
-  withoutValue,
-} from "../../state/range.ts";
-import { sortInSlices } from "../../state/slices.ts";
+import { isKeyOrder, type RangeResult, type RangeSelection, rangeValue, withoutValue } from "../../state/range.ts";
 import { KeySlice } from "./key-slice.ts";
 import { NO_PAIRS, PairSlices } from "./pair-slices.ts";
 import { type PartSource, sendInParts, type Walk, walkByKey, walkSorted } from "./range-parts.ts";
 import type { ReadBudget, ReadShare } from "./read-budget.ts";
 import { batchLimits } from "./read-jobs.ts";
 import { bytesOf, RowFetcher } from "./row-fetcher.ts";
+import { ValueSorter } from "./value-sorter.ts";
 
 /** Up to this many rows are read synchronously, which is faster than a fetch. */
 const FEW_KEYS = 16;
@@ -49,12 +41,6 @@ interface RangeRead {
   readonly header: ResponseHeader;
   readonly context: CallContext;
   readonly send: PartSource["send"] | undefined;
-}
-
-interface Valued {
-  readonly version: KeyVersion;
-  readonly value: Uint8Array;
-  readonly rowBytes: number;
 }
 
 /**
@@ -320,18 +306,9 @@ export class SlicedReader {
     const { request, result } = range;
     let { versions, more } = result;
     if (result.byValue) {
-      const values: Valued[] = [];
-      await this.#eachSlice(versions, job, share, (rows, at) => {
-        for (const [i, row] of rows.entries()) {
-          const version = versions[at + i] as KeyVersion;
-          values.push({ version, value: decode(KeyValue, row).value, rowBytes: row.length });
-        }
-      });
-      const sorted = await job.run((meter) => sortInSlices(values, valueOrder(request), meter));
-      const { kept, more: isCut } = upToLimit(request, sorted);
-      versions = kept.map(({ version }) => version);
-      more = isCut;
-      for (const { rowBytes } of values) share.release(rowBytes);
+      const sorter = new ValueSorter(request, job, share);
+      await this.#eachSlice(versions, job, share, (rows, at) => sorter.add(versions.slice(at, at + rows.length), rows));
+      ({ versions, more } = await sorter.finish());
     }
     await (request.keysOnly
       ? this.#eachSliceOfKeys(versions, revisionOf(range), job, share, onKeys)
