@@ -13,22 +13,25 @@ export const putViews = (printer: Printer, { header, prevKv }: PutResponse): Vie
 });
 
 export const rangeViews = (printer: Printer, response: RangeResponse, isValueOnly = false): Views => ({
-  simple: () => response.kvs.flatMap((row) => printer.keyLines(row, isValueOnly)),
-  fields: () => [
-    ...printer.headerFields(response.header),
-    ...response.kvs.flatMap((row) => printer.keyFields(row)),
-    `"More" : ${response.more}`,
-    `"Count" : ${response.count}`,
-  ],
+  *simple() {
+    for (const row of response.kvs) yield* printer.keyLines(row, isValueOnly);
+  },
+  *fields() {
+    yield* printer.headerFields(response.header);
+    for (const row of response.kvs) yield* printer.keyFields(row);
+    yield* [`"More" : ${response.more}`, `"Count" : ${response.count}`];
+  },
 });
 
 export const deleteViews = (printer: Printer, { header, deleted, prevKvs }: DeleteRangeResponse): Views => ({
-  simple: () => [String(deleted), ...prevKvs.flatMap((row) => printer.keyLines(row))],
-  fields: () => [
-    ...printer.headerFields(header),
-    `"Deleted" : ${deleted}`,
-    ...prevKvs.flatMap((row) => printer.keyFields(row, "Prev")),
-  ],
+  *simple() {
+    yield String(deleted);
+    for (const row of prevKvs) yield* printer.keyLines(row);
+  },
+  *fields() {
+    yield* [...printer.headerFields(header), `"Deleted" : ${deleted}`];
+    for (const row of prevKvs) yield* printer.keyFields(row, "Prev");
+  },
 });
 
 export function txnViews(printer: Printer, { header, succeeded, responses }: TxnResponse): Views {
@@ -49,7 +52,7 @@ export function txnViews(printer: Printer, { header, succeeded, responses }: Txn
     fields: () => [
       ...printer.headerFields(header),
       `"Succeeded" : ${succeeded}`,
-      ...views.flatMap((view) => view.fields?.() ?? []),
+      ...views.flatMap((view) => [...(view.fields?.() ?? [])]),
     ],
   };
 }

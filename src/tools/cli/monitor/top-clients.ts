@@ -36,7 +36,7 @@ export const topClients: Action = async ({ args, flags, session, printer, deps }
     const missing = members.filter(({ usage }) => typeof usage === "string").length;
     const fitting = Math.max(3, ((process.stdout.rows || 24) - OTHER_LINES - missing) >> 1);
     const width = process.stdout.columns || WIDE;
-    const lines = viewsOf(summaryOf(members, order as Order, limit ?? fitting), width < WIDE).simple();
+    const lines = [...viewsOf(summaryOf(members, order as Order, limit ?? fitting), width < WIDE).simple()];
     // Lines that wrap would push the heaviest client off the screen.
     const cut = lines.map((line) => (line.length > width ? `${line.slice(0, width - 1)}…` : line));
     deps.out(`${CLEAR}${cut.join("\n")}\nCtrl-C ends this view.\n`);

@@ -19,7 +19,13 @@ const isPrintable = (char: string): boolean => /^[\p{L}\p{M}\p{N}\p{P}\p{S} ]$/u
 
 /** Quotes bytes as `%q` does: valid UTF-8 is readable, and all other bytes are escaped. */
 export function quoted(bytes: Uint8Array): string {
-  let text = '"';
+  const latin1 = Buffer.from(bytes).toString("latin1");
+  return `"${latin1.replace(/[^ !#-[\]-~]+/g, (run) => escapedRun(Buffer.from(run, "latin1")))}"`;
+}
+
+/** Bytes of a sequence of UTF-8 are never in different runs, because none of them is ASCII. */
+function escapedRun(bytes: Uint8Array): string {
+  let text = "";
   for (let at = 0; at < bytes.length; ) {
     const length = sequenceLength(bytes[at] as number);
     const sequence = bytes.subarray(at, at + length);
@@ -31,7 +37,7 @@ export function quoted(bytes: Uint8Array): string {
       at++;
     }
   }
-  return `${text}"`;
+  return text;
 }
 
 export const quotedText = (text: string): string => quoted(Buffer.from(text));

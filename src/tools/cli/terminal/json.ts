@@ -11,23 +11,58 @@ export type JsonValue =
   | bigint
   | string
   | Uint8Array
-  | readonly JsonValue[]
+  | Iterable<JsonValue>
   | { readonly [name: string]: JsonValue };
 
 /** Characters that could end a script element or a line of JavaScript. */
 const ESCAPED = /[<>&\u2028\u2029]/g;
 
 export function jsonText(value: JsonValue): string {
-  if (typeof value === "bigint") return String(value);
-  if (typeof value === "string") {
-    return JSON.stringify(value).replace(ESCAPED, (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, "0")}`);
+  let text = "";
+  writeJson(value, (part) => {
+    text += part;
+  });
+  return text;
+}
+
+/** Passes the text on in small parts, so that a long list is never in memory as a whole. */
+export function writeJson(value: JsonValue, write: (part: string) => void): void {
+  if (typeof value === "string") write(JSON.stringify(value).replace(ESCAPED, escapeOf));
+  else if (typeof value === "bigint" || Number.isFinite(value)) write(`${value}`);
+  else if (typeof value !== "object" || value === null) write(JSON.stringify(value));
+  else if (value instanceof Uint8Array)
+    write(`"${(Buffer.isBuffer(value) ? value : Buffer.from(value)).toString("base64")}"`);
+  else if (Symbol.iterator in value) {
+    let before = "[";
+    for (const item of value) {
+      write(before);
+      writeJson(item, write);
+      before = ",";
+    }
+    write(before === "[" ? "[]" : "]");
+  } else {
+    let before = "{";
+    for (const name in value) {
+      write(before + labelOf(name));
+      writeJson(value[name] as JsonValue, write);
+      before = ",";
+    }
+    write(before === "{" ? "{}" : "}");
   }
-  if (typeof value !== "object" || value === null) return JSON.stringify(value);
-  if (value instanceof Uint8Array) return `"${Buffer.from(value).toString("base64")}"`;
-  if (Array.isArray(value)) return `[${value.map(jsonText).join(",")}]`;
-  return `{${Object.entries(value)
-    .map(([name, part]) => `${JSON.stringify(name)}:${jsonText(part)}`)
-    .join(",")}}`;
+}
+
+const escapeOf = (char: string): string => `\\u${char.charCodeAt(0).toString(16).padStart(4, "0")}`;
+
+/** The items of a list have the same few names. */
+const labels = new Map<string, string>();
+
+function labelOf(name: string): string {
+  let label = labels.get(name);
+  if (label === undefined) {
+    label = `${JSON.stringify(name)}:`;
+    labels.set(name, label);
+  }
+  return label;
 }
 
 /** Converts a message. `name` is that of the message in protobuf, such as "etcdserverpb.PutResponse". */
@@ -45,9 +80,7 @@ export function messageValue(name: string, message: object): { readonly [name: s
     }
     const part = given[field.name];
     if (isDefault(field, part)) continue;
-    value[field.json] = field.repeated
-      ? (part as readonly unknown[]).map((each) => fieldValue(field, each))
-      : fieldValue(field, part);
+    value[field.json] = field.repeated ? fieldValues(field, part as readonly unknown[]) : fieldValue(field, part);
   }
   return value;
 }
@@ -58,6 +91,15 @@ function isDefault({ type, repeated }: JsonField, value: unknown): boolean {
   if (value === undefined) return true;
   if (repeated || type === "bytes" || type === "encoded") return (value as { readonly length: number }).length === 0;
   return value === "" || value === 0 || value === 0n || value === false;
+}
+
+/** Converts each item only when it is written. */
+function fieldValues(field: JsonField, items: readonly unknown[]): Iterable<JsonValue> {
+  return {
+    *[Symbol.iterator]() {
+      for (const item of items) yield fieldValue(field, item);
+    },
+  };
 }
 
 function fieldValue({ type, message = "" }: JsonField, value: unknown): JsonValue {

@@ -5,7 +5,7 @@ import { jsonMethods } from "../../../../proto/generated/json-fields.ts";
 import { KeyValue } from "../../../../proto/generated/mvccpb.ts";
 import { CommandFailure, Exit } from "../failure.ts";
 import { quoted } from "./go-text.ts";
-import { type JsonValue, jsonText, messageValue } from "./json.ts";
+import { type JsonValue, messageValue, writeJson } from "./json.ts";
 import { type Table, tableText } from "./table.ts";
 
 const FORMATS = ["simple", "json", "fields", "table", "protobuf"] as const;
@@ -15,8 +15,8 @@ export type Line = string | Uint8Array;
 
 /** A response in each format. etcdctl does not have all formats for all responses. */
 export interface Views {
-  readonly simple: () => readonly Line[];
-  readonly fields?: () => readonly Line[];
+  readonly simple: () => Iterable<Line>;
+  readonly fields?: () => Iterable<Line>;
   readonly table?: () => Table;
   readonly json?: () => JsonValue;
   readonly protobuf?: () => Uint8Array;
@@ -44,7 +44,7 @@ export class Printer {
     if (format === "simple") this.lines(simple());
     else if (format === "fields" && fields !== undefined) this.lines(fields());
     else if (format === "table" && table !== undefined) this.#write(tableText(table()));
-    else if (format === "json" && json !== undefined) this.lines([jsonText(json())]);
+    else if (format === "json" && json !== undefined) this.#json(json());
     else if (format === "protobuf" && protobuf !== undefined) this.#write(protobuf());
     else throw new CommandFailure(Exit.badFeature, `${format} not supported as output format`);
   }
@@ -59,9 +59,30 @@ export class Printer {
     this.show({ json: () => messageValue(name, message), protobuf: () => encode(response, message), ...views });
   }
 
-  lines(lines: readonly Line[]): void {
-    if (lines.length === 0) return;
-    this.#write(Buffer.concat(lines.flatMap((line) => [Buffer.from(line), LINE_BREAK])));
+  lines(lines: Iterable<Line>): void {
+    let chunk: Uint8Array[] = [];
+    let bytes = 0;
+    for (const line of lines) {
+      chunk.push(typeof line === "string" ? Buffer.from(line) : line, LINE_BREAK);
+      bytes += line.length + 1;
+      if (bytes < CHUNK_BYTES) continue;
+      this.#write(Buffer.concat(chunk));
+      chunk = [];
+      bytes = 0;
+    }
+    if (bytes > 0) this.#write(Buffer.concat(chunk));
+  }
+
+  #json(value: JsonValue): void {
+    let chunk = "";
+    writeJson(value, (part) => {
+      chunk += part;
+      if (chunk.length < CHUNK_BYTES) return;
+      // A joined string would keep all its parts on the heap while it waits for a pipe.
+      this.#write(Buffer.from(chunk));
+      chunk = "";
+    });
+    this.#write(`${chunk}\n`);
   }
 
   /** As in etcdctl 3.5, --hex changes no fields. */
@@ -96,6 +117,8 @@ export class Printer {
   }
 }
 
+/** A long output is written in chunks, so that its objects are short-lived and its reader can work meanwhile. */
+const CHUNK_BYTES = 32 << 10;
 const LINE_BREAK = Buffer.from("\n");
 
 const escapedBytes = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex").replace(/../g, "\\x$&");
