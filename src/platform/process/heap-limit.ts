@@ -16,11 +16,11 @@ const STOP_SHARE = 0.75;
 const MIB = 1024 ** 2;
 
 /** The size that long-lived objects can reach before V8 aborts the process. It is about --max-old-space-size. */
-export function heapLimitBytes(): number {
+export function heapLimitBytes(youngBytes = YOUNG_BYTES): number {
   // The executable needs `mib` before it replaces its process, and node:v8 takes milliseconds to load.
   const all = process.getBuiltinModule("node:v8").getHeapStatistics().heap_size_limit;
   const given = heapMibIn([process.env.NODE_OPTIONS, ...process.execArgv].join(" "));
-  return given === undefined ? all - YOUNG_BYTES : Math.min(all, given * MIB);
+  return given === undefined ? all - youngBytes : Math.min(all, given * MIB);
 }
 
 /** The part of a heap that the replicated state may take before writes are refused. */

@@ -6,6 +6,7 @@ import { rpcs } from "../../../proto/generated/services.ts";
 import type { Connection } from "../../../src/client/connection.ts";
 import { wireRange } from "../../../src/client/key-range.ts";
 import { readImportFile } from "../../../src/tools/cli/key-files/import-file.ts";
+import { ImportMemory } from "../../../src/tools/cli/key-files/import-memory.ts";
 import { SeenPrefix } from "../../../src/tools/cli/key-files/seen-prefix.ts";
 import { block, runRecorded, testThatBlocksRan } from "../../manual/blocks.ts";
 import { quorate } from "../../support/cluster.ts";
@@ -85,6 +86,25 @@ describePrograms("keys in files", (binary) => {
     expect(await stored("odd/")).toEqual(pairs);
     expect((await type(...words)).stdout).toBe("0 keys to add, 0 to change, 0 to delete, 4 already the same.\n");
     expect(await revision()).toBe(before + 1);
+  });
+
+  testOnce("apply reads many keys with a small heap, and refuses a file that does not fit", async () => {
+    const pairs = numbered("many/", 30_000, "v".repeat(200));
+    const yaml = Object.entries(pairs).map(([key, value]) => `${key.slice("many/".length)}: ${value}\n`);
+    const before = await revision();
+    for (const path of [await fileOf(pairs), await fileOf(yaml.join(""))]) {
+      const apply = (heapMib: number, ...flags: string[]) =>
+        run(quorate, ["apply", "many/", path, ...flags, `--endpoints=${site.member.endpoint}`, ...patient], {
+          env: { NODE_OPTIONS: `--max-old-space-size=${heapMib}` },
+        });
+      const fitting = await apply(48, "--dry-run", "--exit-code");
+      expect([fitting.code, fitting.stderr]).toEqual([1, ""]);
+      expect(fitting.stdout.slice(-200)).toContain("30,000 keys to add");
+      const refused = await apply(24, "--yes");
+      expect(refused).toMatchObject({ code: 3, stdout: "" });
+      expect(refused.stderr).toMatch(/does not fit into Node's heap of 24 MiB\nNothing was written.*old-space-size=/);
+    }
+    expect(await revision()).toBe(before);
   });
 
   testOnce("apply shows the difference first, and deletes only if it is asked to", async () => {
@@ -186,6 +206,7 @@ exit 1`);
       connection: { call, closed } as Connection,
       range: wireRange({ prefix }),
       file: readImportFile(Buffer.from(textOf({ [`${prefix}new`]: "2" })), ""),
+      memory: new ImportMemory(),
       withLeased: false,
       isStrict,
       signal: closed,

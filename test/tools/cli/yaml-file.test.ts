@@ -215,3 +215,29 @@ test("aliases and dumps have a limit", async () => {
   );
   await expect(dump(new Array(YAML_LIMITS.keys + 1).fill(["a", "b"]))).rejects.toThrow("may have 300,000 keys");
 });
+
+/** Enough for several parts. */
+const MANY = Array.from({ length: 3_000 }, (_, at) => [`key${at}`, `value\n${at}`] as const);
+const blockOf = (pairs: Pairs, entry: (key: string, value: string) => string): string =>
+  pairs.map(([key, value]) => entry(key, value)).join("");
+const quotedEntry = (key: string, value: string): string => `${key}: ${JSON.stringify(value)}\n`;
+
+test.each([
+  ["quotes", blockOf(MANY, quotedEntry)],
+  ["comments", blockOf(MANY, (key, value) => `# before\n\n${quotedEntry(key, value)}  # after\n`)],
+  ["blocks", blockOf(MANY, (key, value) => `? ${key}\n: |-\n  ${value.replace("\n", "\n  ")}\n`)],
+  ["a directive", `%TAG !y! tag:yaml.org,2002:\n---\n${blockOf(MANY, (k, v) => `${k}: !y!binary ${btoa(v)}\n`)}...\n`],
+  ["JSON", JSON.stringify(Object.fromEntries(MANY))],
+  ["indented JSON", JSON.stringify(Object.fromEntries(MANY), undefined, 2)],
+])("a long file with %s has the same keys as a short one", (_, content) => {
+  expect(read(content)).toEqual(MANY);
+});
+
+test("anchors, repeated keys and mistakes are found across the parts of a long file", () => {
+  const long = blockOf(MANY, quotedEntry);
+  expect(read(`a: &x 1\n${long}b: *x\n`).at(-1)).toEqual(["b", "1"]);
+  expect(() => read(`${long}key0: 1\n`)).toThrow('Line 3001 repeats the key "key0" of line 1.');
+  expect(() => read(`${long}b:2\n${long}`)).toThrow("Line 3001 is not valid YAML");
+  expect(() => read(`${long}---\n${long}`)).toThrow("Line 3001 begins a second document.");
+  expect(() => read(`data:\n${long.replace(/^k/gm, "  k")}`)).toThrow("Line 2 has a nested map");
+});

@@ -35,7 +35,7 @@ export const markedAsBytes = (base64: string): string =>
 
 /** Returns the words of a JSON text that `markedAsBytes` has written. */
 export const markedWordsIn = (json: string): Set<string> =>
-  new Set([...json.matchAll(/"\\u00[\da-f]{2}[A-Za-z\d+/]{3,63}"/g)].map(([word]) => JSON.parse(word)));
+  new Set(Array.from(json.matchAll(/"\\u00[\da-f]{2}[A-Za-z\d+/]{3,63}"/g), ([word]) => JSON.parse(word)));
 
 /**
  * Throws if an entry that would be written looks like typed text, and returns a warning if it only may be text. `hasText` says

@@ -23,6 +23,15 @@ export interface ImportFile {
   readonly lacksValues: boolean;
 }
 
+/** Is called while a file is read, and may throw to stop that. */
+export type OnProgress = (progress: {
+  /** The number of characters that have been read. */
+  readonly done: number;
+  readonly keys: number;
+  /** An estimate of the strings of these keys, and of what the reader needs for its next step. */
+  readonly heapBytes: number;
+}) => void;
+
 /** A mistake whose message quotes the file, which may contain secrets. */
 export class QuotingError extends Error {
   /** The message for a log. */
@@ -40,7 +49,7 @@ export function invalidJson(mistake: string): Error {
   return mistake.includes("`") ? new QuotingError(message, message.replace(/`.*`/s, "other text")) : new Error(message);
 }
 
-/** The limits of the flat map. The parser needs up to 30 bytes of memory for a character, 300 for a line, and 2,000 for a key. */
+/** The limits of the flat map. */
 export const YAML_LIMITS = { characters: 32_000_000, lines: 2_000_000, keys: 300_000 };
 
 export function lineBreaksIn(text: string): number {

@@ -1,7 +1,7 @@
 /** Reads a file for `quorate apply` or for the console's import. The console's page runs this file too. */
 import { decodeText } from "../../../platform/text-encoding.ts";
 import { sizeText } from "../terminal/size-text.ts";
-import type { ImportFile } from "./file-content.ts";
+import type { ImportFile, OnProgress } from "./file-content.ts";
 import { isJsonExport, readJsonExport } from "./json-import.ts";
 import { readYamlFile } from "./yaml-import.ts";
 
@@ -14,12 +14,11 @@ export function refuseLargeFile(bytes: number): void {
 }
 
 /** Throws an error that names the first mistake and its line. `prefix` has one character for each byte. */
-export function readImportFile(
-  bytes: Uint8Array,
-  prefix: string,
-  onProgress?: (done: number, total: number) => void,
-): ImportFile {
-  const text = decodeText(bytes);
+export function readImportFile(bytes: Uint8Array, prefix: string): ImportFile {
+  return readImportText(decodeText(bytes), prefix);
+}
+
+export function readImportText(text: string, prefix: string, onProgress?: OnProgress): ImportFile {
   if (text.trim() === "") throw new Error('The file is empty. It needs a line such as "color: blue" for each key.');
-  return isJsonExport(text) ? readJsonExport(text, prefix) : readYamlFile(text, prefix, onProgress);
+  return isJsonExport(text) ? readJsonExport(text, prefix, onProgress) : readYamlFile(text, prefix, onProgress);
 }

@@ -1,5 +1,6 @@
 /** The keys of a prefix as `quorate apply` has shown them. It writes only while they stay that way. */
 import { Compare, CompareCompareResult } from "../../../../proto/generated/etcdserverpb.ts";
+import type { KeyValue } from "../../../../proto/generated/mvccpb.ts";
 import type { Connection } from "../../../client/connection.ts";
 import type { WireRange } from "../../../client/key-range.ts";
 import { commit, isTooLarge, type Outcome, type Write } from "../key-space/commit.ts";
@@ -9,6 +10,7 @@ import { isStillAt } from "../keys/revisions.ts";
 import { progressLine } from "../terminal/progress-line.ts";
 import type { ImportFile } from "./file-content.ts";
 import { presentOf } from "./import-batch.ts";
+import type { ImportMemory } from "./import-memory.ts";
 import type { Present } from "./import-plan.ts";
 
 /** A member reads all keys of a range to check a condition on it, and applies no other write meanwhile. */
@@ -25,15 +27,23 @@ interface ImportQuery {
   readonly connection: Connection;
   readonly range: WireRange;
   readonly file: ImportFile;
+  readonly memory: ImportMemory;
   readonly withLeased: boolean;
   /** The transaction must have the condition on the whole prefix, whatever that costs. */
   readonly isStrict: boolean;
   readonly signal: AbortSignal;
 }
 
+/** The keys of the prefix at one revision. */
+interface Listing {
+  readonly revision: number;
+  readonly total: number;
+}
+
 export class SeenPrefix {
   readonly #question: ImportQuery;
   readonly revision: number;
+  /** In ascending order. */
   readonly keys: ReadonlyMap<string, Present>;
 
   private constructor(question: ImportQuery, revision: number, keys: ReadonlyMap<string, Present>) {
@@ -42,37 +52,31 @@ export class SeenPrefix {
     this.keys = keys;
   }
 
-  /** Reads all keys, by default at the latest revision. With `keysOnly`, the result says nothing about their values. */
-  static async read(question: ImportQuery, keysOnly = false, at?: number): Promise<SeenPrefix> {
-    const { connection, range, file, signal } = question;
-    const wanted = new Map(keysOnly ? [] : file.entries.map(({ key, value }) => [key, value]));
-    const revision = at ?? (await latestRevision(connection, [range], { signal }));
-    const total = await countKeys(connection, [range], { revision, signal });
+  /** Reads all keys at the latest revision. */
+  static async read(question: ImportQuery): Promise<SeenPrefix> {
+    const { file, memory } = question;
+    const listing = await listingOf(question);
+    memory.addClusterKeys(listing.total, 0);
+    const wanted = new Map<string, string>();
+    for (const { key, value } of file.entries) wanted.set(key, value);
     const keys = new Map<string, Present>();
-    const progress = progressLine();
-    try {
-      for await (const pairs of pagesOf(connection, [range], { revision, keysOnly, signal })) {
-        for (const pair of pairs) {
-          const value = wanted.get(pair.key);
-          keys.set(pair.key, presentOf(pair, value === undefined ? undefined : Buffer.from(value, "base64")));
-        }
-        progress.show(keys.size, total, "keys read");
-      }
-    } finally {
-      progress.end();
-    }
-    return new SeenPrefix(question, revision, keys);
+    await readPairs(question, listing, false, (pair) => {
+      const value = wanted.get(pair.key);
+      memory.addClusterKeys(0, pair.key.length);
+      keys.set(pair.key, presentOf(pair, value === undefined ? undefined : Buffer.from(value, "base64")));
+    });
+    return new SeenPrefix(question, listing.revision, keys);
   }
 
   /** The conditions for which the transaction of `commit` must have room. */
   get requiredGuards(): readonly Compare[] {
-    return this.#question.isStrict ? [this.#noNewerKey()] : [];
+    return this.#question.isStrict ? [this.#noKeyAfter(this.revision)] : [];
   }
 
   /** Returns the keys that were changed, added or deleted after an earlier revision. Rejects if that revision is compacted. */
   async changedSince(revision: number): Promise<string[]> {
-    const earlier = await SeenPrefix.read(this.#question, true, revision);
-    return earlier.#changesUntil(this, new Set(this.#question.file.entries.map(({ key }) => key)));
+    const named = new Set(this.#question.file.entries.map(({ key }) => key));
+    return await this.#differencesFrom(await listingOf(this.#question, revision), named);
   }
 
   /**
@@ -82,23 +86,34 @@ export class SeenPrefix {
   async commit(writes: readonly Write[]): Promise<GuardedOutcome> {
     const written = new Set(writes.map(({ key }) => key));
     for (let attempt = 1; ; attempt++) {
-      const now = await SeenPrefix.read(this.#question, true);
-      const keys = this.#changesUntil(now, written);
+      const now = await listingOf(this.#question);
+      const keys = await this.#differencesFrom(now, written);
       if (keys.length > 0) return { kind: "changed", keys };
-      const outcome = await this.#commitWith(writes, now.#guards(written, attempt <= GUARDED_ATTEMPTS));
+      const outcome = await this.#commitWith(writes, this.#guards(now, written, attempt <= GUARDED_ATTEMPTS));
       if (outcome.kind !== "conflict") return outcome;
       // A key that is created and deleted again and again can be missing from every list.
       if (attempt > GUARDED_ATTEMPTS) return { kind: "changed", keys: [] };
     }
   }
 
-  /** The keys in `named` count even if they have a lease. */
-  #changesUntil(later: SeenPrefix, named: ReadonlySet<string>): string[] {
-    return [...new Set([...this.keys.keys(), ...later.keys.keys()])].filter((key) => {
-      const [before, after] = [this.keys.get(key), later.keys.get(key)];
-      if (before?.modRevision === after?.modRevision) return false;
-      return named.has(key) || this.#counts(before) || this.#counts(after);
+  /** The keys in `named` count even if they have a lease. The other list is compared as it arrives, to save its memory. */
+  async #differencesFrom(other: Listing, named: ReadonlySet<string>): Promise<string[]> {
+    const differing: string[] = [];
+    const compare = (key: string, there: Present | undefined): void => {
+      const here = this.keys.get(key);
+      if (here?.modRevision === there?.modRevision) return;
+      if (named.has(key) || this.#counts(here) || this.#counts(there)) differing.push(key);
+    };
+    const ownKeys = this.keys.keys();
+    let own = ownKeys.next().value;
+    await readPairs(this.#question, other, true, (pair) => {
+      for (; own !== undefined && own <= pair.key; own = ownKeys.next().value) {
+        if (own !== pair.key) compare(own, undefined);
+      }
+      compare(pair.key, presentOf(pair, undefined));
     });
+    for (; own !== undefined; own = ownKeys.next().value) compare(own, undefined);
+    return differing;
   }
 
   /** Locks and registrations come and go, and would otherwise prevent every write. */
@@ -106,16 +121,20 @@ export class SeenPrefix {
     return key !== undefined && (this.#question.withLeased || !key.hasLease);
   }
 
-  #noNewerKey(): Compare {
+  #noKeyAfter(revision: number): Compare {
     const { key, rangeEnd } = this.#question.range;
-    return Compare.create({ ...isStillAt(key, this.revision + 1), rangeEnd, result: CompareCompareResult.LESS });
+    return Compare.create({ ...isStillAt(key, revision + 1), rangeEnd, result: CompareCompareResult.LESS });
   }
 
-  /** Returns conditions for the keys that are not written: the strictest ones first, and only the required ones last. */
-  #guards(written: ReadonlySet<string>, coversRange: boolean): readonly (readonly Compare[])[] {
-    const required = this.requiredGuards;
-    if (this.keys.size > MOST_GUARDED_KEYS) return [required];
-    const ofRange = coversRange ? [this.#noNewerKey()] : required;
+  /**
+   * Returns conditions for the keys that are not written: the strictest ones first, and only the required ones last. The keys that
+   * count must be the same `now`.
+   */
+  #guards(now: Listing, written: ReadonlySet<string>, coversRange: boolean): readonly (readonly Compare[])[] {
+    const noNewerKey = [this.#noKeyAfter(now.revision)];
+    const required = this.#question.isStrict ? noNewerKey : [];
+    if (now.total > MOST_GUARDED_KEYS) return [required];
+    const ofRange = coversRange ? noNewerKey : required;
     const ofKeys = [...this.keys]
       .filter(([key, present]) => !written.has(key) && this.#counts(present))
       .map(([key, { modRevision }]) => isStillAt(key, modRevision));
@@ -131,5 +150,30 @@ export class SeenPrefix {
       if (fewer.length === 0 || !isTooLarge(error)) throw error;
       return await this.#commitWith(writes, fewer);
     }
+  }
+}
+
+/** The default is the latest revision. */
+async function listingOf({ connection, range, signal }: ImportQuery, at?: number): Promise<Listing> {
+  const revision = at ?? (await latestRevision(connection, [range], { signal }));
+  return { revision, total: await countKeys(connection, [range], { revision, signal }) };
+}
+
+async function readPairs(
+  { connection, range, signal }: ImportQuery,
+  { revision, total }: Listing,
+  keysOnly: boolean,
+  onPair: (pair: KeyValue) => void,
+): Promise<void> {
+  const progress = progressLine();
+  let done = 0;
+  try {
+    for await (const pairs of pagesOf(connection, [range], { revision, keysOnly, signal })) {
+      for (const pair of pairs) onPair(pair);
+      done += pairs.length;
+      progress.show(done, total, "keys read");
+    }
+  } finally {
+    progress.end();
   }
 }

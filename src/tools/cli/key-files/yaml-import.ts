@@ -6,10 +6,8 @@ import {
   isAlias,
   isMap,
   isScalar,
-  Lexer,
   LineCounter,
   type ParsedNode,
-  Parser,
   Scalar,
   type YAMLError,
   type YAMLMap,
@@ -19,15 +17,19 @@ import { numberText } from "../terminal/count-text.ts";
 import { sizeText } from "../terminal/size-text.ts";
 import { bytesOf, visible } from "../terminal/text.ts";
 import { isBase64 } from "./base64-words.ts";
-import { type Entry, type ImportFile, invalidJson, lineBreaksIn, QuotingError, YAML_LIMITS } from "./file-content.ts";
+import {
+  type Entry,
+  type ImportFile,
+  invalidJson,
+  lineBreaksIn,
+  type OnProgress,
+  QuotingError,
+  YAML_LIMITS,
+} from "./file-content.ts";
+import { tokensInParts } from "./yaml-parts.ts";
 
 const BINARY = "tag:yaml.org,2002:binary";
 const TEXT = "tag:yaml.org,2002:str";
-/** A line of a dump has 7 tokens, and one with `!!binary` has 9. */
-const MOST_TOKENS = 12 * YAML_LIMITS.keys;
-/** The parser's stack has the document, the map and a scalar. A mistake is named better if a few more levels are read. */
-const MOST_DEPTH = 20;
-const PROGRESS_TOKENS = 10_000;
 /** Matches at the end of a value. A clear comment has a space and a word after its #. */
 const UNCLEAR_COMMENT = /[ \t]+#(?!#*[ \t]+\S)/y;
 
@@ -43,15 +45,11 @@ const ADVICE: Partial<Record<YAMLError["code"], string>> = {
   BLOCK_AS_IMPLICIT_KEY: 'Begin each key at the start of its line, and put a value that contains ": " in quotes.',
 };
 
-export function readYamlFile(
-  source: string,
-  prefix: string,
-  onProgress?: (done: number, total: number) => void,
-): ImportFile {
+export function readYamlFile(source: string, prefix: string, onProgress?: OnProgress): ImportFile {
   if (source.length > YAML_LIMITS.characters)
     throw new Error(`The file is larger than ${sizeText(YAML_LIMITS.characters)}. ${SPLIT}`);
   // Editors and git change line breaks, and add or remove the last one. That must not change a value.
-  const text = `${source.replace(/\r\n?/g, "\n")}\n`.replace(/\n\n$/, "\n");
+  const text = source.replace(/\r\n?|(?<![\r\n])$/g, "\n");
   if (lineBreaksIn(text) > YAML_LIMITS.lines)
     throw new Error(`The file has more than ${numberText(YAML_LIMITS.lines)} lines. ${SPLIT}`);
   refuseConflict(text);
@@ -60,8 +58,15 @@ export function readYamlFile(
   const mistake = /^\{(?!\})/.test(start) ? jsonMistake(text) : undefined;
   if (mistake !== undefined) throw invalidJson(mistake);
   const lines = new LineCounter();
-  const map = mapIn(tokensOf(text, lines, onProgress), text, lines);
-  const entries = new MapReader(text, lines, prefix).entriesOf(map);
+  const reader = new MapReader(text, lines, prefix);
+  const { entries } = reader;
+  const copyBytes = text === source ? 0 : 2 * text.length;
+  const tokens = tokensInParts(text, lines, {
+    onProgress: (done, parserBytes) =>
+      onProgress?.({ done, keys: entries.length, heapBytes: copyBytes + reader.stringBytes + parserBytes }),
+    nestedError: (line) => new Error(`Line ${line} has a nested map or list. ${QUOTES}`),
+  });
+  for (const map of mapsIn(tokens, text, lines)) reader.read(map);
   return { entries, incomplete: undefined, lacksValues: false };
 }
 
@@ -74,24 +79,6 @@ function refuseConflict(text: string): void {
   );
 }
 
-function* tokensOf(
-  text: string,
-  lines: LineCounter,
-  onProgress?: (done: number, total: number) => void,
-): Generator<CST.Token> {
-  const parser = new Parser(lines.addNewLine);
-  lines.addNewLine(0);
-  let count = 0;
-  for (const lexeme of new Lexer().lex(text)) {
-    yield* parser.next(lexeme);
-    const line = lines.lineStarts.length;
-    if (parser.stack.length > MOST_DEPTH) throw new Error(`Line ${line} has a nested map or list. ${QUOTES}`);
-    if (++count > MOST_TOKENS) throw tooManyKeys(line);
-    if (count % PROGRESS_TOKENS === 0) onProgress?.(parser.offset, text.length);
-  }
-  yield* parser.end();
-}
-
 const tooManyKeys = (line: number): Error =>
   new Error(`The file is too long from line ${line} on: it may have ${numberText(YAML_LIMITS.keys)} keys. ${SPLIT}`);
 
@@ -100,8 +87,8 @@ type Place = number | readonly [number, ...number[]] | { readonly offset: number
 const offsetOf = (place: Place): number =>
   typeof place === "number" ? place : "offset" in place ? place.offset : place[0];
 
-/** Returns the first two documents that are not empty. Throws at the first mistake. The library would collect all, which can be one for every second character. */
-function documentsIn(tokens: Iterable<CST.Token>, length: number, lineAt: (offset: number) => number) {
+/** Yields the documents. Throws at the first mistake. The library would collect all, which can be one for every second character. */
+function* documentsIn(tokens: Iterable<CST.Token>, length: number, lineAt: (offset: number) => number) {
   let first: Error | undefined;
   const onError = (place: Place, code: YAMLError["code"], message: string, isWarning = false): void => {
     if (isWarning) return;
@@ -120,34 +107,35 @@ function documentsIn(tokens: Iterable<CST.Token>, length: number, lineAt: (offse
     uniqueKeys: false,
   });
   Object.assign(composer, { onError });
-  const documents: Document.Parsed[] = [];
-  const accept = (composed: Iterable<Document.Parsed>): void => {
+  function* checked(composed: Iterable<Document.Parsed>): Generator<Document.Parsed> {
     for (const document of composed) {
       for (const { pos, code, message } of document.errors) onError(pos, code, message);
-      if (document.contents !== null && !isMissing(document.contents)) documents.push(document);
+      yield document;
     }
-  };
+  }
   for (const token of tokens) {
     if (token.type === "error") onError(token, "UNEXPECTED_TOKEN", token.message);
-    accept(composer.next(token));
-    if (documents.length > 1) return documents;
+    yield* checked(composer.next(token));
   }
-  accept(composer.end(true, length));
-  return documents;
+  yield* checked(composer.end(true, length));
 }
 
-function mapIn(tokens: Iterable<CST.Token>, text: string, lines: LineCounter): YAMLMap.Parsed {
+/** Yields the parts of the file's map. */
+function* mapsIn(tokens: Iterable<CST.Token>, text: string, lines: LineCounter): Generator<YAMLMap.Parsed> {
   const lineAt = (offset: number): number => lines.linePos(Math.min(offset, text.length - 1)).line;
-  const [document, second] = documentsIn(tokens, text.length, lineAt);
-  if (second !== undefined)
-    throw new Error(
-      `Line ${lineAt(second.range[0])} begins a second document. Remove the --- or ... between the keys.`,
-    );
-  const contents = document?.contents;
-  if (!contents) throw new Error(`The file contains no keys. ${EXAMPLE}`);
-  if (isMap(contents)) return contents;
-  const what = isScalar(contents) ? "no key with a colon and a space after it" : "a list";
-  throw new Error(`Line ${lineAt(contents.range[0])} has ${what}. ${EXAMPLE}`);
+  let start: number | undefined;
+  for (const { contents, range } of documentsIn(tokens, text.length, lineAt)) {
+    if (contents === null || isMissing(contents)) continue;
+    start ??= range[0];
+    if (range[0] !== start)
+      throw new Error(`Line ${lineAt(range[0])} begins a second document. Remove the --- or ... between the keys.`);
+    if (!isMap(contents)) {
+      const what = isScalar(contents) ? "no key with a colon and a space after it" : "a list";
+      throw new Error(`Line ${lineAt(contents.range[0])} has ${what}. ${EXAMPLE}`);
+    }
+    yield contents;
+  }
+  if (start === undefined) throw new Error(`The file contains no keys. ${EXAMPLE}`);
 }
 
 /** Only quotes make an empty text. A block without lines is the sign of a file that was cut. */
@@ -158,6 +146,10 @@ const isPlain = (node: ParsedNode, word: string): boolean =>
   isScalar(node) && node.type === Scalar.PLAIN && node.source === word;
 
 class MapReader {
+  readonly entries: Entry[] = [];
+  /** The size of the keys, values and anchors. */
+  stringBytes = 0;
+  readonly #firstLines = new Map<string, number>();
   readonly #text: string;
   readonly #lines: LineCounter;
   readonly #prefix: string;
@@ -170,28 +162,29 @@ class MapReader {
     this.#prefix = prefix;
   }
 
-  entriesOf({ items, flow }: YAMLMap.Parsed): Entry[] {
-    const firstLines = new Map<string, number>();
-    return items.map(({ key: keyNode, value: valueNode }, at): Entry => {
+  read({ items, flow }: YAMLMap.Parsed): void {
+    for (const { key: keyNode, value: valueNode } of items) {
       const line = this.#lineOf(keyNode);
-      if (at === YAML_LIMITS.keys) throw tooManyKeys(line);
+      if (this.entries.length === YAML_LIMITS.keys) throw tooManyKeys(line);
       if (isMissing(keyNode)) throw new Error(`Line ${line} has a value without a key. ${EXAMPLE}`);
       if (isPlain(keyNode, "<<"))
         throw new Error(`Line ${line} has <<, which merges maps in YAML. Write each key in a line of its own.`);
       const name = this.#bytesOf(keyNode, "");
       const key = this.#prefix + name;
       if (key === "") throw new Error(`Line ${line} has an empty key, which needs a prefix.`);
-      const first = firstLines.get(key);
+      const first = this.#firstLines.get(key);
       if (first !== undefined)
         throw new Error(`Line ${line} repeats the key "${visible(name)}" of line ${first}. Remove one of the two.`);
-      firstLines.set(key, line);
+      this.#firstLines.set(key, line);
       if (valueNode === null || isMissing(valueNode) || (flow && isPlain(valueNode, "null"))) {
         throw new Error(
           `The key "${visible(name)}" in line ${line} has no value. Write "" for an empty value, and put a value that begins with # or & in quotes.`,
         );
       }
-      return { key, value: btoa(this.#bytesOf(valueNode, name)), line, wasLeased: false, origin: undefined };
-    });
+      const value = btoa(this.#bytesOf(valueNode, name));
+      this.entries.push({ key, value, line, wasLeased: false, origin: undefined });
+      this.stringBytes += key.length + value.length;
+    }
   }
 
   #lineOf({ range }: ParsedNode): number {
@@ -215,7 +208,10 @@ class MapReader {
     if (!isScalar(node)) throw wrong(`a list. Write a key for each item, as in "${visible(key)}/1: value". ${QUOTES}`);
     const bytes = scalarBytes(node, wrong);
     refuseAmbiguous(node, this.#text, wrong);
-    if (node.anchor !== undefined) this.#anchors.set(node.anchor, bytes);
+    if (node.anchor !== undefined) {
+      this.#anchors.set(node.anchor, bytes);
+      this.stringBytes += bytes.length;
+    }
     return bytes;
   }
 }

@@ -1,13 +1,14 @@
 /** `quorate apply`: the console's import, for the keys of one prefix. */
-import { createReadStream } from "node:fs";
 import type { Connection } from "../../../client/connection.ts";
 import { keyBytes, wireKey, wireRange } from "../../../client/key-range.ts";
 import type { Action, Call } from "../connection/on-cluster.ts";
 import { badArguments, CommandFailure, Exit, messageOf, requestMessage } from "../failure.ts";
 import { type ImportFile, QuotingError } from "../key-files/file-content.ts";
 import { checkWrites, isRefusedInPart, rehearse } from "../key-files/import-batch.ts";
-import { readImportFile, refuseLargeFile } from "../key-files/import-file.ts";
+import { readImportText } from "../key-files/import-file.ts";
+import { ImportMemory } from "../key-files/import-memory.ts";
 import { batchesOf, type Plan, planImport } from "../key-files/import-plan.ts";
+import { importTextAt } from "../key-files/import-text.ts";
 import { SeenPrefix } from "../key-files/seen-prefix.ts";
 import { commit, type Write } from "../key-space/commit.ts";
 import { isCompacted } from "../key-space/replay.ts";
@@ -15,6 +16,7 @@ import { commandLineWith } from "../terminal/ask-once.ts";
 import { confirm } from "../terminal/confirm.ts";
 import { keysText, numberText } from "../terminal/count-text.ts";
 import { clamped, quoted } from "../terminal/go-text.ts";
+import { outputDrained } from "../terminal/output-drained.ts";
 import { progressLine } from "../terminal/progress-line.ts";
 import { firstLinesOf, keyName, linesOf } from "./diff.ts";
 import { givenRevision, readPair } from "./revisions.ts";
@@ -30,14 +32,41 @@ const REVIEW_AGAIN = "Review a new dry run, and use its revision.";
 
 type Transactions = readonly (readonly Write[])[];
 
+/** Decodes its value for each use, because a buffer for each key would double the memory. */
+class FilePut implements Write {
+  readonly key: string;
+  readonly seen: number;
+  readonly lease = 0n;
+  readonly #base64: string;
+
+  constructor(key: string, seen: number, base64: string) {
+    this.key = key;
+    this.seen = seen;
+    this.#base64 = base64;
+  }
+
+  get value(): Uint8Array {
+    return Buffer.from(this.#base64, "base64");
+  }
+}
+
 export const apply: Action<number> = async (call) => {
   const { flags, session, input, deps } = call;
   const { prefix, path, since, maxDeletes } = argumentsOf(call);
   const [withLeased, deletes, isDryRun] = [flags.bool("with-leased"), flags.bool("delete"), flags.bool("dry-run")];
-  const file = await fileAt(path, prefix, deletes).catch((error) => refuseFile(call, path, error));
+  const memory = new ImportMemory();
+  const file = await fileAt(path, prefix, deletes, memory).catch((error) => refuseFile(call, path, error));
   const connection = await session.connection;
   const signal = deps.interruption();
-  const query = { connection, range: wireRange({ prefix }), file, withLeased, isStrict: since !== undefined, signal };
+  const query = {
+    connection,
+    range: wireRange({ prefix }),
+    file,
+    memory,
+    withLeased,
+    isStrict: since !== undefined,
+    signal,
+  };
   const seen = await SeenPrefix.read(query).catch(explainCompaction);
   if (since !== undefined) await refuseChangesSince(since, seen);
   let plan: Plan;
@@ -46,24 +75,16 @@ export const apply: Action<number> = async (call) => {
   } catch (error) {
     return refuseFile(call, path, error);
   }
-  const puts = plan.puts.map(({ key, value, modRevision }) => ({
-    key,
-    seen: modRevision,
-    value: Buffer.from(value, "base64"),
-    lease: 0n,
-  }));
+  const puts = plan.puts.map(({ key, value, modRevision }) => new FilePut(key, modRevision, value));
   const deletions = plan.deletions.map(({ key, modRevision }) => ({ key, seen: modRevision, value: undefined }));
   const refusal = refusalOfDeletions(plan, maxDeletes);
   // Each kind has its own list, so that many puts cannot hide a deletion.
   for (const writes of [puts, deletions]) {
     // After a wrong prefix, the values would be those of other applications.
-    if (refusal !== undefined || !showsValues(call)) showNames(call, writes.map(nameLine));
+    if (refusal !== undefined || !showsValues(call)) showNames(call, writes, nameLine);
     else await showValues(call, writes, seen.revision, signal).catch(explainCompaction);
   }
-  showNames(
-    call,
-    plan.skippedPuts.map((key) => `${keyName(key)} (differs, but has a lease)`),
-  );
+  showNames(call, plan.skippedPuts, (key) => `${keyName(key)} (differs, but has a lease)`);
   deps.out(summaryOf(plan));
   for (const warning of plan.warnings) deps.err(`Warning: ${warning}\n`);
   // The deletions come last, so that an interrupted rename loses no value.
@@ -117,30 +138,22 @@ const showsValues = ({ flags }: Call, stream: NodeJS.WriteStream = process.stdou
   flags.bool("dry-run") || stream.isTTY === true;
 
 function refuseFile(call: Call, path: string, error: unknown): never {
+  if (error instanceof CommandFailure) throw error;
   const name = path === "-" ? "the standard input" : path;
   if (error instanceof QuotingError && !showsValues(call, process.stderr))
     throw new CommandFailure(Exit.invalidInput, `${name}: ${error.withoutQuote}`, "--dry-run shows the details.");
   throw new CommandFailure(Exit.invalidInput, `${name}: ${messageOf(error)}`);
 }
 
-/** A pipe has no size that could be checked first. */
-async function bytesAt(path: string): Promise<Buffer> {
-  const chunks: Buffer[] = [];
-  let size = 0;
-  for await (const chunk of path === "-" ? process.stdin : createReadStream(path)) {
-    size += chunk.length;
-    refuseLargeFile(size);
-    chunks.push(chunk);
-  }
-  return Buffer.concat(chunks);
-}
-
-async function fileAt(path: string, prefix: string, deletes: boolean): Promise<ImportFile> {
+async function fileAt(path: string, prefix: string, deletes: boolean, memory: ImportMemory): Promise<ImportFile> {
+  const text = await importTextAt(path, memory);
   const progress = progressLine();
   let file: ImportFile;
   try {
-    const onProgress = (done: number, total: number): void => progress.show(done, total, "characters read");
-    file = readImportFile(await bytesAt(path), wireKey(prefix), onProgress);
+    file = readImportText(text, wireKey(prefix), ({ done, keys, heapBytes }) => {
+      memory.setFileKeys(keys, heapBytes);
+      progress.show(done, text.length, "characters read");
+    });
   } finally {
     progress.end();
   }
@@ -186,9 +199,10 @@ const nameLine = ({ key, seen, value }: Write): string =>
 
 const moreLine = (count: number): string => (count > 0 ? `and ${keysText(count)} more, which --dry-run shows\n` : "");
 
-function showNames({ flags, deps }: Call, lines: readonly string[]): void {
-  const shown = flags.bool("dry-run") ? lines : lines.slice(0, SHOWN_KEYS);
-  deps.out(shown.map((line) => `${line}\n`).join("") + moreLine(lines.length - shown.length));
+function showNames<Item>({ flags, printer, deps }: Call, items: readonly Item[], lineOf: (item: Item) => string): void {
+  const shown = flags.bool("dry-run") ? items : items.slice(0, SHOWN_KEYS);
+  printer.lines(shown.map(lineOf));
+  deps.out(moreLine(items.length - shown.length));
 }
 
 async function showValues(
@@ -208,6 +222,7 @@ async function showValues(
   try {
     for (let done = 0; done < shown.length; done += READ_KEYS) {
       deps.out((await Promise.all(shown.slice(done, done + READ_KEYS).map(textOf))).join(""));
+      await outputDrained();
       if (!process.stdout.isTTY) progress.show(done, shown.length, "keys compared");
     }
   } finally {

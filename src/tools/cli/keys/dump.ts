@@ -8,6 +8,7 @@ import { pagesOf } from "../key-space/range-reader.ts";
 import { countKeys, latestRevision } from "../key-space/readable.ts";
 import { isCompacted } from "../key-space/replay.ts";
 import { keysText } from "../terminal/count-text.ts";
+import { outputDrained } from "../terminal/output-drained.ts";
 import { progressLine } from "../terminal/progress-line.ts";
 import { givenRevision } from "./revisions.ts";
 
@@ -32,6 +33,7 @@ export const dump: Action = async ({ args, flags, session, printer, deps }) => {
     for await (const text of isYaml ? yamlExport(pages, start) : jsonExport(pages, options.revision, start)) {
       if (isYaml) withheld.push(text);
       else deps.out(text);
+      await outputDrained();
       if (isYaml || !process.stdout.isTTY) progress.show(keys.exported + keys.skipped, total, "keys");
     }
   } catch (error) {

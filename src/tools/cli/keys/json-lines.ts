@@ -11,15 +11,21 @@ const SHOWN_CHARACTERS = 24;
 
 class Mistake extends Error {}
 
-/** Returns the first mistake, such as `line 3 has …`, or undefined for valid JSON. `visit` is called for each value before it. */
-export function jsonMistake(text: string, visit?: (path: JsonPath, line: number) => void): string | undefined {
+/** Is called for each value, with positions in the text. The path is only valid during the call. */
+export interface JsonVisitor {
+  enter(path: JsonPath, line: number, start: number): void;
+  leave(path: JsonPath, end: number): void;
+}
+
+/** Returns the first mistake, such as `line 3 has …`, or undefined for valid JSON. The visitor gets the values before it. */
+export function jsonMistake(text: string, visitor?: JsonVisitor): string | undefined {
   const scanner = new Scanner(text);
   const path: (string | number)[] = [];
   try {
     do {
       scanner.skipSpace();
-      visit?.(path, scanner.line);
-      if (!entersValue(scanner, path)) leaveValue(scanner, path);
+      visitor?.enter(path, scanner.line, scanner.position);
+      if (!entersValue(scanner, path)) leaveValue(scanner, path, visitor);
     } while (path.length > 0);
     scanner.expectEnd();
     return undefined;
@@ -46,8 +52,11 @@ function entersValue(scanner: Scanner, path: (string | number)[]): boolean {
 }
 
 /** Moves to the next value. The path is empty if there is none. */
-function leaveValue(scanner: Scanner, path: (string | number)[]): void {
-  for (let place = path.pop(); place !== undefined; place = path.pop()) {
+function leaveValue(scanner: Scanner, path: (string | number)[], visitor: JsonVisitor | undefined): void {
+  for (;;) {
+    visitor?.leave(path, scanner.position);
+    const place = path.pop();
+    if (place === undefined) return;
     const end = typeof place === "number" ? "]" : "}";
     if (scanner.skips(end)) continue;
     if (!scanner.skips(",")) throw scanner.mistake(`a comma or ${end}`);
@@ -65,6 +74,10 @@ class Scanner {
 
   constructor(text: string) {
     this.#text = text;
+  }
+
+  get position(): number {
+    return this.#at;
   }
 
   skipSpace(): void {
