@@ -138,6 +138,9 @@ export class LeaseForwarder<Answer> {
       if (outcomes[i] === ASK_AGAIN) attempt.fail(errors.timeout);
       else attempt.succeed(outcomes[i] as Answer);
     });
+    // The responses leave in the next turn, and new calls are read in the turn after it. The next batch includes those calls.
+    const { env } = this.#deps;
+    await new Promise<void>((resolve) => env.nextTurn(() => env.nextTurn(resolve)));
   }
 
   async #sendOne(attempt: Forwarded<Answer>): Promise<void> {
