@@ -16,21 +16,21 @@ test("a run prints the figures of its rows, and exits with 1 after a failed requ
 }, async () => {
   const options = [
     "--stores=quorate",
-    "--quorate-flags=--max-request-bytes=700000",
+    "--quorate-flags=--enable-grpc-gateway=false",
     "--warm-up=0",
     "--seconds=0",
     "--turns=1",
   ];
   const { code, stdout } = await run(
     process.execPath,
-    ["--import", "tsx", "bench/requests.ts", ...options, "*/put-1*b"],
+    ["--import", "tsx", "bench/requests.ts", ...options, "*/status"],
     {
       cwd: root,
       timeoutMs: TIMEOUT_MS,
     },
   );
-  expect(stdout).toMatch(/^\| grpc\/put-100kb \| \d/m);
-  expect(stdout).toMatch(/^\*\*Failed:\*\* grpc\/put-1mb with Quorate.*request is too large/m);
+  expect(stdout).toMatch(/^\| grpc\/status \| \d/m);
+  expect(stdout).toMatch(/^\*\*Failed:\*\* json\/status with Quorate.*404/m);
   expect(code).toBe(1);
 });
 
