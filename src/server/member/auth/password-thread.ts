@@ -1,7 +1,7 @@
 /** The program of the threads that hash passwords. */
 import { getPriority, platform, setPriority } from "node:os";
 import { parentPort } from "node:worker_threads";
-import { hashPassword, matchesHash } from "./bcrypt.ts";
+import { hashPassword, loadBcrypt, matchesHash } from "./bcrypt.ts";
 
 export type PasswordTask =
   | { readonly kind: "hash"; readonly password: string; readonly cost: number }
@@ -15,6 +15,8 @@ const PRIORITY = 5;
 // Only on Linux is this the priority of the thread. Elsewhere it would be that of the whole member.
 if (platform() === "linux") setPriority(Math.max(getPriority(), PRIORITY));
 
+// The first result tells passwords.ts that the module is loaded, even if that task does not need it.
+loadBcrypt();
 parentPort?.on("message", (task: PasswordTask) => parentPort?.postMessage(resultOf(task)));
 
 function resultOf(task: PasswordTask): string | boolean {

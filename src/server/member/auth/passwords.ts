@@ -122,6 +122,8 @@ class PasswordQueue {
 /** Starts with the first task, because most members never have one. */
 class WorkerThread implements PasswordThread {
   #worker: Worker | undefined;
+  /** Resolves when the thread has loaded the native module, or has ended. */
+  #loaded: Promise<unknown> | undefined;
   #current:
     | { readonly resolve: (result: string | boolean) => void; readonly reject: (error: unknown) => void }
     | undefined;
@@ -138,6 +140,9 @@ class WorkerThread implements PasswordThread {
   }
 
   async close(): Promise<void> {
+    this.#current = undefined;
+    // The module aborts the process if its thread is ended while it loads.
+    await this.#loaded;
     await this.#worker?.terminate();
   }
 
@@ -148,6 +153,7 @@ class WorkerThread implements PasswordThread {
       // The default for young objects takes up to 48 MiB.
       resourceLimits: { maxYoungGenerationSizeMb: 2 },
     });
+    this.#loaded = new Promise((resolve) => worker.once("message", resolve).once("exit", resolve));
     worker.on("message", (result: string | boolean) => this.#current?.resolve(result));
     worker.on("error", (error) => {
       this.#worker = undefined;

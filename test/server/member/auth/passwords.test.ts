@@ -1,3 +1,5 @@
+import { once } from "node:events";
+import type { Worker } from "node:worker_threads";
 import { beforeEach, describe, expect, test } from "vitest";
 import { errors } from "../../../../src/api/errors.ts";
 import type { PasswordTask } from "../../../../src/server/member/auth/password-thread.ts";
@@ -110,4 +112,16 @@ test("a password that bcrypt would cut off is refused", async () => {
   await expect(passwords.hash("é".repeat(37), patient)).rejects.toThrow("bcrypt: password length exceeds 72 bytes");
   void passwords.hash("é".repeat(36), patient);
   expect(thread.task).toMatchObject({ kind: "hash" });
+});
+
+test("a new thread is not ended while it may load the native module, which would abort the process", async () => {
+  const real = createPasswords(4);
+  const started = once(process, "worker");
+  const events: string[] = [];
+  void real.hash("a", patient).then(() => events.push("end of the task"));
+  const closed = real.close();
+  const [worker] = (await started) as [Worker];
+  for (const name of ["message", "exit"]) worker.on(name, () => events.push(name));
+  await closed;
+  expect(events).toEqual(["message", "exit"]);
 });
