@@ -32,14 +32,15 @@ export class ValueSorter {
 
   /** The versions must come in the order of their keys. The sorter releases the bytes of their rows. */
   async add(versions: readonly KeyVersion[], rows: readonly Uint8Array[]): Promise<void> {
+    const { limit } = this.#request;
     let droppedBytes = 0;
     for (const [at, row] of rows.entries()) {
       const pair = { version: versions[at] as KeyVersion, value: decode(KeyValue, row).value, rowBytes: row.length };
-      if (this.#last === undefined || this.#order(pair, this.#last) < 0) this.#pairs.push(pair);
-      else droppedBytes += row.length;
+      if (this.#last !== undefined && this.#order(pair, this.#last) >= 0) droppedBytes += row.length;
+      // Rows share their buffers. Without a copy, a value would keep dropped rows in memory, which are no longer counted.
+      else this.#pairs.push(limit > 0 ? { ...pair, value: new Uint8Array(pair.value) } : pair);
     }
     this.#share.release(droppedBytes);
-    const { limit } = this.#request;
     if (limit > 0 && this.#pairs.length > 2 * limit) await this.#sort();
   }
 
