@@ -1,4 +1,6 @@
 /** `quorate dump` and `quorate apply`, on a real member of each program. */
+import { spawn } from "node:child_process";
+import { once } from "node:events";
 import { readFile, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
@@ -105,6 +107,16 @@ describePrograms("keys in files", (binary) => {
       expect(refused.stderr).toMatch(/does not fit into Node's heap of 24 MiB\nNothing was written.*old-space-size=/);
     }
     expect(await revision()).toBe(before);
+  });
+
+  testOnce("a signal ends a dry run whose output is not read", async () => {
+    const path = await fileOf(numbered("unread/", 10, "v".repeat(500_000)));
+    const words = ["apply", "unread/", path, "--dry-run", `--endpoints=${site.member.endpoint}`, ...patient];
+    const command = spawn(quorate, words, { stdio: ["ignore", "pipe", "ignore"] });
+    onTestFinished(() => void command.stdout.destroy());
+    await once(command.stdout, "readable");
+    command.kill("SIGTERM");
+    expect(await once(command, "exit")).toEqual([null, "SIGTERM"]);
   });
 
   testOnce("apply shows the difference first, and deletes only if it is asked to", async () => {

@@ -222,7 +222,7 @@ async function showValues(
   try {
     for (let done = 0; done < shown.length; done += READ_KEYS) {
       deps.out((await Promise.all(shown.slice(done, done + READ_KEYS).map(textOf))).join(""));
-      await outputDrained();
+      await outputDrained(signal);
       if (!process.stdout.isTTY) progress.show(done, shown.length, "keys compared");
     }
   } finally {
