@@ -199,7 +199,7 @@ export const ISOLATED = [
   "tools/cli/{audit,help,channel,program,restore}",
   "server/client-port/rpc/http2/unsent-queue",
   "server/recovery/restore/salvage",
-  "server/{lifecycle/runner,member/leases/lease-memory}",
+  "server/{lifecycle/runner,member/leases/lease-memory,state/paged-lists}",
   "server/peer/{peer-listener,tls}",
   "platform/{logging/log-pino,memory/pressure,node-env,token-signer}",
   "server/services/usage/accounting",
