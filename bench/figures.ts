@@ -15,7 +15,7 @@ import { withSection } from "./results-page.ts";
 
 /** Each program, and the minutes that it takes on two cores. A program with `--save` writes its sections itself. */
 const SECTIONS = {
-  requests: ["requests.ts --save", 14],
+  requests: ["requests.ts --save", 22],
   fleet: ["fleet.ts", 3],
   peers: ["peers.ts --picture bench/peers.svg", 7],
   situations: ["situations.ts --count 60 --save", 30],

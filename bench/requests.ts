@@ -16,20 +16,17 @@ import { withSection } from "./results-page.ts";
 
 const USAGE = `usage: npm run bench -- [options] [ROW...]
 
-Measures each kind of request with three members of Quorate and of etcd, which take turns. All rows take about 13 minutes.
+Measures each kind of request with three members of Quorate and of etcd, which take turns. All rows take about 22 minutes.
 A row is a name such as grpc/put, or a pattern such as 'json/*' or '*/list*'. Needs Linux. QUORATE_BIN names an executable to measure.
 Exits with 1 if a turn has a failed request or a wrong response.
   --list             show the rows
 ${STORE_USAGE}
   --seconds S        the length of a turn (${SETTINGS.default.seconds}, and ${SETTINGS.production.seconds} for the production rows)
-  --warm-up S        new members of Quorate first run two or three common rows for this long each (5)
+  --warm-up S        Quorate runs each row this long before its turns (${SETTINGS.default.warmUpSeconds}, and ${SETTINGS.production.warmUpSeconds} for the production rows)
   --turns N          turns of each store in each row (3)
   --seed N           chooses the keys and the sizes of the values (1)
   --pictures FOLDER  write requests.svg and production.svg there
   --save             write the tables to bench/results.md, and the pictures beside it`;
-
-/** Before its first turn, a row runs for this part of a turn. */
-const LEAD_IN = 0.5;
 
 function readOptions() {
   const { values, positionals } = parseArgs({
@@ -38,7 +35,7 @@ function readOptions() {
       ...STORE_OPTIONS,
       list: { type: "boolean" },
       seconds: { type: "string" },
-      "warm-up": { type: "string", default: "5" },
+      "warm-up": { type: "string" },
       turns: { type: "string", default: "3" },
       seed: { type: "string", default: "1" },
       pictures: { type: "string" },
@@ -51,7 +48,7 @@ function readOptions() {
     ...values,
     patterns: positionals,
     seconds: values.seconds === undefined ? undefined : Number(values.seconds),
-    warmUp: wholeNumber("warm-up", values["warm-up"], 0),
+    warmUp: values["warm-up"] === undefined ? undefined : wholeNumber("warm-up", values["warm-up"], 0),
     turns: wholeNumber("turns", values.turns),
     seed: wholeNumber("seed", values.seed, 0),
     pictures: values.save ? import.meta.dirname : values.pictures,
@@ -62,7 +59,6 @@ type Options = ReturnType<typeof readOptions>;
 
 interface Run {
   readonly options: Options;
-  readonly all: readonly Row[];
   readonly chosen: readonly Row[];
   readonly certificates: Certificates;
   readonly go: GoClients;
@@ -72,21 +68,14 @@ interface Run {
 
 async function runSetting(
   setting: Setting,
-  { options, all, chosen, certificates, go, results, signal }: Run,
+  { options, chosen, certificates, go, results, signal }: Run,
 ): Promise<void> {
   const seconds = options.seconds ?? SETTINGS[setting].seconds;
+  const warmUpSeconds = options.warmUp ?? SETTINGS[setting].warmUpSeconds;
   console.error(`starting the clusters of the setting "${setting}"`);
   await withClusters(chosenStores(options, setting === "production" ? certificates : undefined), async (stores) => {
     for (const store of stores) await go.prepare("fill", store, setting);
-    const plan = { stores, go, results, seconds, leadInSeconds: LEAD_IN * seconds, turns: options.turns, signal };
-    // Node compiles a function after thousands of calls. etcd is compiled in advance.
-    const warmUp = {
-      ...plan,
-      stores: stores.filter(({ isQuorate }) => isQuorate),
-      leadInSeconds: options.warmUp,
-      turns: 0,
-    };
-    for (const row of chosenRows(all, SETTINGS[setting].warmUp)) await runRow({ ...row, setting }, warmUp);
+    const plan = { stores, go, results, seconds, warmUpSeconds, turns: options.turns, signal };
     for (const row of chosen.filter((one) => one.setting === setting)) {
       const rates = await runRow(row, plan);
       const progress = `${chosen.indexOf(row) + 1}/${chosen.length} after ${process.uptime().toFixed(0)} s`;
@@ -95,11 +84,11 @@ async function runSetting(
   });
 }
 
-function headOf({ name }: Section, { turns, seconds, seed }: Options, here: Machine): string {
-  const length = seconds ?? SETTINGS[name === "production" ? name : "default"].seconds;
+function headOf({ name }: Section, { turns, seconds, warmUp, seed }: Options, here: Machine): string {
+  const usual = SETTINGS[name === "production" ? name : "default"];
   const program = quorate === quorateScript ? "" : `, the executable ${basename(quorate)}`;
   return `${here.cpu}, ${here.cores} cores, Node ${here.node}${program}, seed ${seed}.
-Each cell of a store has the median and the range of ${turns} turns of ${length} s, after a warm-up of Quorate.
+Each cell of a store has the median and the range of ${turns} turns of ${seconds ?? usual.seconds} s. Quorate first runs each row for ${warmUp ?? usual.warmUpSeconds} s.
 The columns with ÷ divide the last store's median by another's.`;
 }
 
@@ -136,7 +125,7 @@ await runProgram(USAGE, async (signal) => {
     const all = settings.flatMap((setting) => rows.filter((row) => row.setting === setting));
     const missing = missingMethods(all);
     if (missing.length > 0) throw new Error(`bench/go/requests/table.go needs rows for: ${missing.join(", ")}`);
-    const run = { options, all, chosen: chosenRows(all, options.patterns), certificates, go, results, signal };
+    const run = { options, chosen: chosenRows(all, options.patterns), certificates, go, results, signal };
     if (options.list) {
       for (const { name, about } of run.chosen) console.log(`${name.padEnd(24)}${about}`);
       return 0;

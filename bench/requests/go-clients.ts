@@ -41,7 +41,7 @@ export class GoClients {
 
   async rows(): Promise<Row[]> {
     const listed: Omit<Row, "open">[] = JSON.parse(await this.#start(["list"], root).nextLine(0));
-    return listed.map((row) => ({ ...row, open: async (store, setting) => this.#open(store, setting, row.name) }));
+    return listed.map((row) => ({ ...row, open: async (store) => this.#open(store, row.setting, row.name) }));
   }
 
   /** `fill` creates the data of the setting. `reset` removes what a row has left. */

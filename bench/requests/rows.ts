@@ -4,14 +4,14 @@ import { gatewayRoutes } from "../../src/server/client-port/json/gateway-routes.
 import { UsageError } from "../../test/support/harness.ts";
 import type { Running } from "../peers/stores.ts";
 
-const PLAIN = { seconds: 0.6, warmUp: ["grpc/txn", "grpc/get", "json/get"] };
+const PLAIN = { seconds: 1, warmUpSeconds: 4 };
 
-/** Each setting has new clusters, which `fill` of go/requests/data.go prepares. The rows of `warmUp` run first. */
+/** Each setting has new clusters, which `fill` of go/requests/data.go prepares. */
 export const SETTINGS = {
   default: PLAIN,
   large: PLAIN,
   login: PLAIN,
-  production: { seconds: 3, warmUp: ["production/update", "production/get"] },
+  production: { seconds: 3, warmUpSeconds: 10 },
 };
 export type Setting = keyof typeof SETTINGS;
 
@@ -38,8 +38,7 @@ export interface Row {
   readonly methods: string;
   /** Describes one operation. */
   readonly about: string;
-  /** Any row can warm up the clusters of another setting. */
-  open(store: Running, setting: Setting): Promise<Callers>;
+  open(store: Running): Promise<Callers>;
 }
 
 /** The methods that have no row, by reason. */

@@ -40,8 +40,8 @@ export interface Plan {
   readonly go: GoClients;
   readonly results: Results;
   readonly seconds: number;
-  /** The row runs this long before its first turn. */
-  readonly leadInSeconds: number;
+  /** Quorate runs the row this long before its first turn. */
+  readonly warmUpSeconds: number;
   readonly turns: number;
   readonly signal: AbortSignal;
 }
@@ -49,7 +49,7 @@ export interface Plan {
 /** Returns a line about the result. A store gets no further turn in the row after a failure. */
 export async function runRow(
   row: Row,
-  { stores, go, results, seconds, leadInSeconds, turns, signal }: Plan,
+  { stores, go, results, seconds, warmUpSeconds, turns, signal }: Plan,
 ): Promise<string> {
   const opened = new Map<Running, Callers>();
   const failed = new Set<Running>();
@@ -67,9 +67,10 @@ export async function runRow(
   try {
     for (const store of stores) {
       await attempt(store, async () => {
-        const callers = await row.open(store, row.setting);
+        const callers = await row.open(store);
         opened.set(store, callers);
-        await measure(store, callers, leadInSeconds);
+        // Node compiles a function only after thousands of calls. etcd is compiled in advance, and only has to fill its caches.
+        await measure(store, callers, store.isQuorate ? warmUpSeconds : seconds / 2);
       });
     }
     for (let turn = 0; turn < turns; turn++) {

@@ -27,7 +27,7 @@ type gateway struct {
 }
 
 func newGateway(endpoints ...string) *gateway {
-	return &gateway{client: http.Client{Transport: &http.Transport{DisableCompression: true}}, endpoints: endpoints}
+	return &gateway{client: http.Client{Transport: &http.Transport{}}, endpoints: endpoints}
 }
 
 var token = sync.OnceValue(func() string {

@@ -46,7 +46,7 @@ func timesToLive(keyCount int) workload {
 		return func() {
 			lease := must(c.LeaseTimeToLive(ctx, &pb.LeaseTimeToLiveRequest{ID: id, Keys: keyCount > 0}))
 			expect("lease and its granted time", [2]int64{lease.ID, lease.GrantedTTL}, [2]int64{id, ttlSeconds})
-			expect("life of a lease", lease.TTL > 0, true)
+			expect("life of a lease", lease.TTL > ttlSeconds/2 && lease.TTL <= ttlSeconds+60, true)
 			expect("number of a lease's keys", len(lease.Keys), keyCount)
 		}
 	}
