@@ -42,7 +42,7 @@ test("a wrong response fails the turn", { timeout: TIMEOUT_MS }, async () => {
     const outcomes: string[] = [];
     for (const clients of [go, withOtherKeys]) {
       for (const row of chosenRows(await clients.rows(), ["*/list-all"])) {
-        const callers = await row.open(store, row.setting);
+        const callers = await row.open(store);
         outcomes.push(await callers.turn(0).then(({ count }) => `${count} done`, String));
         await callers.end();
       }
