@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { EventEmitter, once } from "node:events";
 import { createRequire } from "node:module";
 import { join, resolve } from "node:path";
-import { Etcd3 } from "etcd3";
+import { Etcd3, type Watcher } from "etcd3";
 import { decode } from "../../proto/codec.ts";
 import { KeyValue } from "../../proto/generated/mvccpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
@@ -24,11 +24,12 @@ interface Client {
   put(key: string, value: string): Promise<number>;
   list(prefix: string): Promise<readonly Pair[]>;
   watch(key: string, onValue: (value: string) => void, onError: (error: unknown) => void): Promise<void>;
-  close(): void;
+  close(): Promise<void>;
 }
 
 function etcd3Client(hosts: string[]): Client {
   const client = new Etcd3({ hosts, grpcOptions: { "grpc.max_receive_message_length": -1 } });
+  const watchers: Watcher[] = [];
   return {
     get: async (key) => (await client.get(key).string()) ?? undefined,
     put: async (key, value) => Number((await client.put(key).value(value)).header.revision),
@@ -36,8 +37,13 @@ function etcd3Client(hosts: string[]): Client {
     async watch(key, onValue, onError) {
       const watcher = await client.watch().key(key).create();
       watcher.on("put", ({ value }) => onValue(value.toString())).on("error", onError);
+      watchers.push(watcher);
     },
-    close: () => client.close(),
+    async close() {
+      // A watcher would connect again for ever, and keep this process alive.
+      await Promise.all(watchers.map((watcher) => watcher.cancel()));
+      client.close();
+    },
   };
 }
 
@@ -55,7 +61,7 @@ function quorateClient(endpoints: string[], checkout: string): Client {
       };
       follow().catch(onError);
     },
-    close: () => db.close(),
+    close: async () => db.close(),
   };
 }
 
@@ -156,9 +162,9 @@ async function open(
     const operations = await Promise.all(
       Array.from({ length: count }, (_, i) => workload({ client, ownKey: `${SCRATCH}${i}`, pairs, nextPair })),
     );
-    return { turn: (seconds) => turn(operations, seconds), end: async () => client.close() };
+    return { turn: (seconds) => turn(operations, seconds), end: () => client.close() };
   } catch (error) {
-    client.close();
+    await client.close();
     throw error;
   }
 }
