@@ -1,4 +1,4 @@
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test } from "vitest";
 import { readCommandLine } from "../../../src/server/config/sources.ts";
 import { catalogOf } from "../../../src/tools/cli/catalog.ts";
 import { loadCommand } from "../../../src/tools/cli/command.ts";
@@ -9,11 +9,19 @@ import { typed } from "./terminal.ts";
 
 const catalog = catalogOf("quorate");
 const names = catalog.map(({ name }) => name);
-const listedIn = (text: string) => [...text.matchAll(/^ {2}(\S+(?: \S+)?) {2}/gm)].map(([, name = ""]) => name).sort();
+const rowsIn = (text: string) =>
+  [...text.matchAll(/^ {2}(\S+(?: \S+)?) {2,}(.*)/gm)].map(([, name = "", beside = ""]) => ({ name, beside }));
+const listedIn = (text: string) =>
+  rowsIn(text)
+    .map(({ name }) => name)
+    .sort();
 
 test("one list has each command once", async () => {
   const help = await typed(["help"]);
-  expect(listedIn(help.out)).toEqual(names.toSorted());
+  const listed = rowsIn(help.out).flatMap(({ name, beside }) =>
+    name.endsWith(" ...") ? beside.split(", ").map((second) => name.replace("...", second)) : name,
+  );
+  expect(listed.sort()).toEqual(names.toSorted());
   expect(new Set(names).size).toBe(names.length);
   expect(help.out.split("\n").filter(({ length }) => length > 80)).toEqual([]);
   for (const words of [
@@ -21,6 +29,23 @@ test("one list has each command once", async () => {
     ["--hex", "help"],
   ])
     expect(await typed(words)).toEqual(help);
+});
+
+test("on a terminal, --help has at most 70 lines, and says where the flags of a member are", async () => {
+  const { isTTY } = process.stdout;
+  onTestFinished(() => {
+    process.stdout.isTTY = isTTY;
+  });
+  process.stdout.isTTY = true;
+  const help = await typed(["--help"]);
+  expect(help).toEqual(await typed(["help"]));
+  expect(help.out.trimEnd().split("\n").length).toBeLessThanOrEqual(70);
+  expect(help.out).toContain("Run 'quorate help flags' for the flags that start a member.");
+});
+
+test.each(names.filter((name) => name.includes(" ")))("the help of its group describes %s", async (name) => {
+  const [group = ""] = name.split(" ");
+  expect(await typed([group, "--help"])).toMatchObject({ code: 0, out: expect.stringContaining(`\n  ${name} `) });
 });
 
 test("in a pipe, --help also has the flags of a member, which scripts search for", async () => {

@@ -5,7 +5,7 @@ import { onCluster } from "../connection/on-cluster.ts";
 import { type Flag, fallbackOf } from "../flags.ts";
 import { globalFlags } from "../shared-flags.ts";
 
-const NAME_WIDTH = 18;
+const NAME_WIDTH = 17;
 const VALUES = { text: "TEXT", number: "N", duration: "TIME", list: "LIST" } as const;
 
 const MEMBER_FLAGS_NOTE = [
@@ -48,16 +48,31 @@ export const commonFlags = (): string =>
 const moreHelp = (program: Program, words = "COMMAND"): string =>
   `Run '${program} help ${words}' for the flags of a command and an example.`;
 
-/** Lists all commands of a program by task. */
+/** A name, and the text beside it. */
+type Row = readonly [string, string];
+
+const rowOf = ({ name, about }: LoadedCommand): Row => [name, about];
+
+/** Gives the commands of a group, such as `lease`, one row that names them all. */
+function groupedRows(commands: readonly LoadedCommand[]): Row[] {
+  const groupOf = ({ name }: LoadedCommand): string => name.split(" ")[0] as string;
+  return [...new Set(commands.map(groupOf))].flatMap((group): Row[] => {
+    const inGroup = commands.filter((command) => groupOf(command) === group);
+    if (inGroup.length === 1) return inGroup.map(rowOf);
+    return [[`${group} ...`, inGroup.map(({ name }) => name.slice(group.length + 1)).join(", ")]];
+  });
+}
+
+/** Lists all commands of a program by task. The list of `quorate` must fit on two screens. */
 function overviewOf(program: Program, commands: readonly LoadedCommand[]): string {
+  const isQuorate = program === "quorate";
   const sections = [...new Set(commands.map(({ task }) => task))].flatMap((task) => {
     const listed = commands.filter((command) => command.task === task);
-    const width = Math.max(NAME_WIDTH, ...listed.map(({ name }) => name.length));
-    return [`${task}:`, ...listed.map(({ name, about }) => `  ${name.padEnd(width)}  ${about}`), ""];
+    // Like etcd's own etcdctl, ours prints the whole name of each command.
+    return [`${task}:`, ...twoColumns(isQuorate ? groupedRows(listed) : listed.map(rowOf), NAME_WIDTH)];
   });
-  const startsMembers = program === "quorate";
   return [
-    ...(startsMembers
+    ...(isQuorate
       ? [
           "Usage: quorate [flags]            start a member",
           "       quorate COMMAND [flags]    run one of these commands",
@@ -65,9 +80,10 @@ function overviewOf(program: Program, commands: readonly LoadedCommand[]): strin
       : [`Usage: ${program} COMMAND [flags]`]),
     "",
     ...sections,
+    "",
     "Commands for a running cluster connect to 127.0.0.1:2379, or to --endpoints.",
     moreHelp(program),
-    ...(startsMembers ? ["Run 'quorate help flags' for the flags that start a member."] : []),
+    ...(isQuorate ? ["Run 'quorate help flags' for the flags that start a member."] : []),
     "",
   ].join("\n");
 }
@@ -93,7 +109,7 @@ function flagLines(flags: readonly Flag[]): string[] {
   return twoColumns(rows);
 }
 
-function twoColumns(rows: readonly (readonly [string, string])[]): string[] {
-  const width = Math.max(...rows.map(([left]) => left.length));
+function twoColumns(rows: readonly Row[], minWidth = 0): string[] {
+  const width = Math.max(minWidth, ...rows.map(([left]) => left.length));
   return rows.map(([left, right]) => `  ${left.padEnd(width)}  ${right}`);
 }
