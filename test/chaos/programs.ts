@@ -33,7 +33,8 @@ const FAULTY: Readonly<Record<string, string>> = {
 
 export function programAt(...command: string[]): Program {
   const [file = "", ...words] = command;
-  const help = execFileSync(file, [...words, "--help"], { encoding: "utf8", timeout: 60_000 });
+  // After a flag of a member, every release prints the flags of a member.
+  const help = execFileSync(file, [...words, "--name=any", "--help"], { encoding: "utf8", timeout: 60_000 });
   return { command, isTestBuild: false, canHeal: /--heal(?![\w-])/.test(help) };
 }
 

@@ -36,13 +36,7 @@ export function subcommandOf(name: string, words: readonly string[]): Subcommand
   if (isCommandName(first) || CLIENT_FLAG.test(first)) return (deps) => run("quorate", words, deps);
   // `etcd --help`, and --help among the flags of a member, print those flags.
   if (!isHelpFlag(first) || name === "etcd" || !isCommandName(rest[0] ?? "help")) return undefined;
-  return async (deps) => {
-    const code = await run("quorate", ["help", ...rest], deps);
-    // Scripts search `quorate --help` for a flag of a member. On a terminal, the flags would push the commands out of sight.
-    if (rest.length > 0 || process.stdout.isTTY) return code;
-    deps.out("\n");
-    return await printMemberFlags(deps);
-  };
+  return (deps) => run("quorate", ["help", ...rest], deps);
 }
 
 /** An abbreviated or misspelt name also counts, because a member takes no arguments. */

@@ -1,4 +1,4 @@
-import { describe, expect, onTestFinished, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { readCommandLine } from "../../../src/server/config/sources.ts";
 import { catalogOf } from "../../../src/tools/cli/catalog.ts";
 import { loadCommand } from "../../../src/tools/cli/command.ts";
@@ -31,14 +31,9 @@ test("one list has each command once", async () => {
     expect(await typed(words)).toEqual(help);
 });
 
-test("on a terminal, --help has at most 70 lines, and says where the flags of a member are", async () => {
-  const { isTTY } = process.stdout;
-  onTestFinished(() => {
-    process.stdout.isTTY = isTTY;
-  });
-  process.stdout.isTTY = true;
+test("--help has at most 70 lines, and says where the flags of a member are", async () => {
   const help = await typed(["--help"]);
-  expect(help).toEqual(await typed(["help"]));
+  for (const word of ["help", "-h"]) expect(await typed([word])).toEqual(help);
   expect(help.out.trimEnd().split("\n").length).toBeLessThanOrEqual(70);
   expect(help.out).toContain("Run 'quorate help flags' for the flags that start a member.");
 });
@@ -46,11 +41,6 @@ test("on a terminal, --help has at most 70 lines, and says where the flags of a 
 test.each(names.filter((name) => name.includes(" ")))("the help of its group describes %s", async (name) => {
   const [group = ""] = name.split(" ");
   expect(await typed([group, "--help"])).toMatchObject({ code: 0, out: expect.stringContaining(`\n  ${name} `) });
-});
-
-test("in a pipe, --help also has the flags of a member, which scripts search for", async () => {
-  const out = `${(await typed(["help"])).out}\n${(await typed(["help", "flags"])).out}`;
-  for (const flag of ["--help", "-h"]) expect(await typed([flag])).toEqual({ code: 0, err: "", out });
 });
 
 test("etcdctl lists only its own commands", async () => {
