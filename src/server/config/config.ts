@@ -1,7 +1,7 @@
 import { win32 } from "node:path";
 import { ETCD_RELEASES } from "../../api/versions.ts";
 import { sharesOf } from "../../platform/memory/shares.ts";
-import { isSamePlace, isSecureUrl } from "../../platform/network/address.ts";
+import { isLocal, isSamePlace, isSecureUrl } from "../../platform/network/address.ts";
 import { defaultRouteAddress } from "../../platform/network/default-route.ts";
 import { canSharePorts } from "../../platform/network/shared-ports.ts";
 import { requireAdvertisedClientUrls, withAdvertisedHost } from "./advertised.ts";
@@ -240,6 +240,8 @@ function addressConfig(flags: FlagReader, dataDir: string, warnings: string[]) {
     throw new ConfigError(`cannot bind both --listen-client-urls and --listen-client-http-urls on the same url ${url}`);
   }
   const listenMetricsUrls = metricsUrls(flags, [...listenClientUrls, ...listenClientHttpUrls, ...listenPeerUrls]);
+  // A metrics port serves no keys. Without TLS, it is a gap in the protection only if other machines can reach it.
+  const tlsMetricsUrls = listenMetricsUrls.filter((url) => isSecureUrl(url) || !isLocal(url));
   // Node always allows this, so the flag has no field.
   flags.bool("socket-reuse-address");
   const source = { flags, protocols: tlsProtocols(flags, warnings), dataDir, warnings };
@@ -253,7 +255,7 @@ function addressConfig(flags: FlagReader, dataDir: string, warnings: string[]) {
     /** Other processes may listen on the ports of this member. */
     sharesPorts: sharesPorts(flags),
     /** Undefined if no client URL uses TLS. */
-    clientTls: clientTlsConfig(source, [...listenClientUrls, ...listenClientHttpUrls, ...listenMetricsUrls]),
+    clientTls: clientTlsConfig(source, [...listenClientUrls, ...listenClientHttpUrls, ...tlsMetricsUrls]),
     peerTls: peerTlsConfig(source, listenPeerUrls),
     advertisePeerUrls: flags.urls("initial-advertise-peer-urls"),
     // Sorted as in etcd, because scripts use the first one of a member.

@@ -237,3 +237,13 @@ describe("the maps of TLS settings in the configuration file", () => {
     expect(() => read("peer-transport-security: yes\n")).toThrow("invalid peer-transport-security");
   });
 });
+
+test("a metrics URL without TLS causes a warning only if other machines can reach it", () => {
+  const secure = [...ports[0].at, "--cert-file=c.pem", "--key-file=k.pem", "--client-cert-auth"];
+  const warningsFor = (url: string) => config([...secure, `--listen-metrics-urls=${url}`]).warnings;
+  expect(warningsFor("http://127.0.0.1:2")).toEqual([]);
+  expect(warningsFor("http://0.0.0.0:2")).toEqual([
+    expect.stringContaining("ignoring key and cert files"),
+    expect.stringContaining("ignoring client cert auth"),
+  ]);
+});
