@@ -41,3 +41,10 @@ async function ownBlock(): Promise<number[]> {
   }
   throw new Error(`no free block of ports between ${PORTS.from} and ${PORTS.to}`);
 }
+
+/** Returns the first of `count` free ports in a row. */
+export async function adjacentPorts(count: number): Promise<number> {
+  const ports = await freePorts(count);
+  const [first] = ports as [number];
+  return ports.every((port, i) => port === first + i) ? first : await adjacentPorts(count);
+}

@@ -3,7 +3,7 @@ import { appendFileSync, mkdtempSync, readFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type Place, quorate } from "../cluster.ts";
-import { freePort } from "../ports.ts";
+import { adjacentPorts } from "../ports.ts";
 import { archiveIn, type Layout, type SiteFiles } from "./site-files.ts";
 
 /** Runs `quorate certs` with further flags. That command cannot set an archive, so its line is added as in docs/three-machines.md. */
@@ -33,7 +33,6 @@ export async function generatedFiles(layout: Layout, flags: readonly string[]): 
 }
 
 async function withAdjacentPorts(name: string): Promise<Place> {
-  let [client, peer] = [await freePort(), await freePort()];
-  while (peer !== client + 1) [client, peer] = [peer, await freePort()];
-  return { name, client, peer };
+  const client = await adjacentPorts(2);
+  return { name, client, peer: client + 1 };
 }

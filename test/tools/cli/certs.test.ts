@@ -133,11 +133,12 @@ test.each([
 
 test("a further member gets the settings and files of the others, with its own paths", async () => {
   await certs("m1=db1 m2=db2");
-  const added = `archive: s3://m1/x\naudit-log: /log/m1.log\nwal-dir: /wal\nlisten-metrics-urls: http://0.0.0.0:9\nforce-new-cluster: true\njoin-token-file: ${at("m1/token")}\n`;
+  const added = `archive: s3://m1/x\nwal-dir: /wal\nlisten-metrics-urls: http://0.0.0.0:9\nforce-new-cluster: true\njoin-token-file: ${at("m1/token")}\n`;
   fs.appendFileSync(at("m1/quorate.yaml"), added);
+  edit("m1/quorate.yaml", "m1.audit.log", "/log/m1.log");
   fs.writeFileSync(at("m1/token"), "secret", { mode: 0o600 });
   const out = await certs("m3=db3 m4=db1:4000");
-  expect(out).toContain("m2/quorate.yaml differs in archive, audit-log");
+  expect(out).toContain("m2/quorate.yaml differs in audit-log, archive");
   expect(parse(read("m3/quorate.yaml"))).toMatchObject({
     name: "m3",
     "data-dir": "m3.etcd",
@@ -253,7 +254,7 @@ test.each([1, 2])("a further member on the host of m%i does not share its data d
   expect(read("m3/quorate.yaml")).not.toContain("data-dir");
 });
 
-test.each(["m1", "quorate"])(
+test.each(["m1", "quorate", "audit"])(
   "the files for systemd have the unit's paths, also for a member after %s",
   async (first) => {
     for (const [name, line] of [
@@ -264,6 +265,7 @@ test.each(["m1", "quorate"])(
       expect(await certs(line)).toContain("systemctl enable");
       expect(parse(read(`${name}/quorate.yaml`))).toMatchObject({
         "data-dir": "/var/lib/quorate",
+        "audit-log": "/var/log/quorate-audit/audit.log",
         "auto-compaction-retention": "8h",
         "auto-compaction-before-quota": true,
         "listen-metrics-urls": "http://127.0.0.1:2381",
@@ -274,6 +276,13 @@ test.each(["m1", "quorate"])(
     }
   },
 );
+
+test("each member has an audit log of its own, also a further one on the same host", async () => {
+  await certs("m1=db1 m2=db1:3000");
+  expect(await certs("m3=db1:4000")).not.toMatch(/left out|differs/);
+  for (const name of ["m1", "m2", "m3"])
+    expect(parse(read(`${name}/quorate.yaml`))["audit-log"]).toBe(`${name}.audit.log`);
+});
 
 test("--systemd refuses files with other paths, and its advice works", async () => {
   await certs("m1=db1");

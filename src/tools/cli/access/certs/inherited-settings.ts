@@ -5,7 +5,7 @@ import { isDeepStrictEqual } from "node:util";
 import { type Document, isMap, isPair, parseDocument, visit } from "yaml";
 import type { Folder } from "./folder.ts";
 import { ROLE_SETTINGS, type Role } from "./roles.ts";
-import { SERVICE_DATA } from "./service.ts";
+import { SERVICE_AUDIT_LOG, SERVICE_DATA } from "./service.ts";
 
 export type Identity = Role &
   Readonly<
@@ -20,6 +20,8 @@ const ONE_TIME = ["force-new-cluster", "adopt-etcd"];
 /** Two members on one machine cannot share these paths and addresses. */
 const OWN_PATHS = ["data-dir", "wal-dir", "audit-log", "log-outputs"];
 const OWN_URLS = ["listen-metrics-urls", "listen-client-http-urls"];
+/** The unit provides these paths to the one member of its machine. They stay, even if they contain the model's name. */
+const SERVICE_PATHS = [SERVICE_DATA, SERVICE_AUDIT_LOG];
 const STREAMS = /^((default|stdout|stderr|systemd\/journal|\/dev\/\w+),?)*$/;
 /** Each member gets its own version of these files. */
 const ISSUED = ["tls.crt", "tls.key", "ca.crt", "trusted-ca.crt"];
@@ -110,7 +112,7 @@ function adapt(folder: Folder, model: string, own: Identity) {
   visit(document, {
     Scalar(role, node, path) {
       const { value } = node;
-      if (role === "key" || typeof value !== "string" || value === SERVICE_DATA) return;
+      if (role === "key" || typeof value !== "string" || SERVICE_PATHS.includes(value)) return;
       const key = String(path.findLast(isPair)?.key);
       if (OWN_PATHS.includes(key)) node.value = value.replace(asWord, own.name);
       else if (OWN_URLS.includes(key))

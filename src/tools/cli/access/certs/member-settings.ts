@@ -7,7 +7,7 @@ import { type Folder, PUBLIC, SECRET } from "./folder.ts";
 import { type Identity, inheritSettings } from "./inherited-settings.ts";
 import type { Place, Request } from "./request.ts";
 import { type Role, refuseOtherRole } from "./roles.ts";
-import { INSTALLATION, isForService, SERVICE_DATA, SERVICE_FILES } from "./service.ts";
+import { INSTALLATION, isForService, SERVICE_AUDIT_LOG, SERVICE_DATA, SERVICE_FILES } from "./service.ts";
 
 export const SETTINGS = "quorate.yaml";
 export const PASSWORD = "root-password";
@@ -161,6 +161,7 @@ function settingsOf(
     ...identityOf(name, place),
     ...(systemd && { "listen-metrics-urls": `http://127.0.0.1:${place.port + 2}` }),
     "data-dir": systemd ? SERVICE_DATA : `${name}.etcd`,
+    "audit-log": systemd ? SERVICE_AUDIT_LOG : `${name}.audit.log`,
     join: initialMembers,
     ...(standby !== "" && { standby }),
     ...role,

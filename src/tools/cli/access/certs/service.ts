@@ -2,6 +2,8 @@
 import type { Folder } from "./folder.ts";
 
 export const SERVICE_DATA = "/var/lib/quorate";
+/** In the unit's LogsDirectory=. An audit log among the data would prevent a restore into that directory, and be deleted with it. */
+export const SERVICE_AUDIT_LOG = "/var/log/quorate-audit/audit.log";
 /** The folder of a member is installed below this one. */
 export const SERVICE_FILES = "/etc/quorate";
 
