@@ -26,7 +26,7 @@ const PREPARE = `
   runuser -l admin -c 'ssh-keygen -q -t ed25519 -N "" -f ~/.ssh/id_ed25519 && cp .ssh/id_ed25519.pub .ssh/authorized_keys'
   echo "* $(cat /etc/ssh/ssh_host_ed25519_key.pub)" >/etc/ssh/ssh_known_hosts
   echo 'KexAlgorithms curve25519-sha256' >/etc/ssh/ssh_config.d/quick.conf
-  mkdir /srv/certs
+  mkdir /srv/certs /srv/share
   openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -subj /CN=bucket \\
     -addext subjectAltName=DNS:${BUCKET_HOST} -keyout /srv/certs/private.key -out /srv/certs/public.crt
   cat /srv/certs/public.crt >>/etc/ssl/certs/ca-certificates.crt`;
@@ -79,7 +79,7 @@ export class Site {
     });
   }
 
-  /** Boots a new machine. Its user has the folder `release`. */
+  /** Boots a new machine. Its user has the folder `release`. All machines share /srv/share, by the ids of users as with NFS. */
   async add(name: string): Promise<Host> {
     const disk = new Machine(this.#image.directory);
     onTestFinished(() => disk.remove());
@@ -94,7 +94,7 @@ export class Site {
       ...["env", `LD_LIBRARY_PATH=${libraries.map((folder) => `${folder}:${folder}/systemd`).join(":")}`],
       ...[this.#image.path("/usr/bin/systemd-nspawn"), `--directory=${disk.directory}`, `--machine=${name}`],
       ...["--register=no", "--keep-unit", "--link-journal=no", "--network-bridge=switch"],
-      ...[`--bind-ro=${release}:/home/admin/release`, "--boot"],
+      ...[`--bind-ro=${release}:/home/admin/release`, `--bind=${this.#image.path("/srv/share")}:/srv/share`, "--boot"],
     ]);
     await host.boot();
     return host;
