@@ -45,9 +45,14 @@ test.each([
   ["get k/a --dial-timeout=0 --keepalive-time=0 --keepalive-timeout=0 --help=false", 0],
   ["put other value --ignore-lease=false more", 0],
   ["endpoint hashkv -w json", 0],
-  ["endpoint status -w json", 0],
 ])("%s", async (line, code) => {
   expect((await expectSame(line)).code).toBe(code);
+});
+
+test("endpoint status -w json", async () => {
+  // etcd commits its file some time after a write, which changes the size. A defragmentation commits at once.
+  await etcd.client().unary(rpcs.MaintenanceDefragment, {});
+  expect((await expectSame("endpoint status -w json")).code).toBe(0);
 });
 
 test("--auth-jwt-token replaces the login", async () => {
