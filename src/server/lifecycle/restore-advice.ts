@@ -3,7 +3,7 @@ import { resolve } from "node:path";
 import { messageOf } from "../../../storage/is-error.ts";
 import { readOverview } from "../archive/overview.ts";
 import type { Config } from "../config/config.ts";
-import { isLogApart, quoted } from "../datadir/etcd/etcd-refusal.ts";
+import { restoreCommand } from "../datadir/start/restore-command.ts";
 import { planRecovery } from "../recovery/plan.ts";
 import { labelOfListed, type Source, sourceText } from "../recovery/source.ts";
 import { configuredMembers, sourceOnDisk, sourcesInArchive, surveyPeers } from "../recovery/survey.ts";
@@ -77,27 +77,15 @@ export async function restoreAdvice(
   };
 }
 
-/** The other settings of the member may have secrets, so the command names only these. */
 function commandFor(config: Config, archive: Source | undefined): string {
-  const { name, advertisePeerUrls: urls } = config;
-  const [dataDir, walDir] = [resolve(config.dataDir), resolve(config.walDir)];
+  if (archive === undefined) return restoreCommand(config, [resolve(config.dataDir)]);
   const identityFile = config.archive?.identityFile;
-  const source = archive
-    ? [
-        archive.name,
-        `--timeline=${archive.timeline?.id}`,
-        "--discard-own-data",
-        ...(identityFile ? [`--archive-identity-file=${resolve(identityFile)}`] : []),
-      ]
-    : [dataDir];
-  const words = [
-    ...["quorate", "restore", ...source, `--data-dir=${dataDir}`],
-    ...(isLogApart(config) ? [`--wal-dir=${walDir}`] : []),
-    `--name=${name}`,
-    `--initial-advertise-peer-urls=${urls.join()}`,
-    `--initial-cluster=${urls.map((url) => `${name}=${url}`).join()}`,
-  ];
-  return words.map(quoted).join(" ");
+  return restoreCommand(config, [
+    archive.name,
+    `--timeline=${archive.timeline?.id}`,
+    "--discard-own-data",
+    ...(identityFile ? [`--archive-identity-file=${resolve(identityFile)}`] : []),
+  ]);
 }
 
 async function surveyArchive(config: Config, { archive, env }: Host): Promise<{ sources: Source[]; doubts: string[] }> {

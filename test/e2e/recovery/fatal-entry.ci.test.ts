@@ -6,10 +6,10 @@ import { continueBeforeFatalEntry, dyingBy } from "./fatal-entry.ts";
 
 test("after two exceptions in one entry, a member names it, and its command continues before it", async () => {
   const cluster = await createCluster(1, ["--bcrypt-cost=4"], quorate, dyingBy("exception"));
-  expect(await continueBeforeFatalEntry(cluster)).toBe(2);
+  expect((await continueBeforeFatalEntry(cluster)).deaths).toBe(2);
 
   const member = cluster.member(0);
-  const source = member.flags.at(-1)?.replace("--data-dir=", "") ?? "";
+  const source = member.dataDir;
   const refuses = async (text: string, ...words: string[]) => {
     const target = `${cluster.directory}/refused`;
     expect(await typed(["restore", `--data-dir=${target}`, ...words])).toEqual({

@@ -20,10 +20,10 @@ test.each(["heap", "kill"] as const)("a member with a separate log continues aft
     quorate,
     dyingBy(death),
   );
-  expect(await continueBeforeFatalEntry(cluster)).toBe(3);
+  expect((await continueBeforeFatalEntry(cluster)).deaths).toBe(3);
 });
 
-test("three members with --heal continue, each from its own directory", async () => {
+test("three members with --heal continue from the directory of one", async () => {
   await continueBeforeFatalEntry(await createCluster(3, [...FLAGS, "--heal"], quorate, dyingBy("exception")));
 });
 
@@ -42,10 +42,10 @@ test("three members with --join continue, and so does their archive", async () =
     const flags = [...member.flags.filter((flag) => !flag.startsWith("--initial-cluster")), ...more];
     cluster.replace(member, new MemberProcess(name, dataDir, clientPort, peerPort, flags, quorate, dyingBy("kill")));
   }
-  await continueBeforeFatalEntry(cluster);
+  const { revision } = await continueBeforeFatalEntry(cluster);
   await expect
     .poll(() => run(quorate, ["archive", "verify", archive]), { interval: 2_000 })
-    .toMatchObject({ code: 0, stdout: expect.stringContaining("revision 2000000001") });
+    .toMatchObject({ code: 0, stdout: expect.stringContaining(`revision ${revision}`) });
 });
 
 test("a put to a large lease, which ends b888c1cc at each start, is applied", async () => {

@@ -13,8 +13,8 @@ export const dyingBy = (DEATH: "exception" | "heap" | "kill") => ({
   NODE_OPTIONS: `--import=${new URL("../../support/fatal-role.mjs", import.meta.url).href}`,
 });
 
-/** Returns the number of deaths before the report. */
-export async function continueBeforeFatalEntry(cluster: Cluster): Promise<number> {
+/** Returns the number of deaths before the report, and the revision of the first write after the restore. */
+export async function continueBeforeFatalEntry(cluster: Cluster): Promise<{ deaths: number; revision: number }> {
   onTestFinished(() => cluster.destroy());
   const client = (await startAll(cluster)).client();
   await enableAuth(client);
@@ -29,40 +29,30 @@ export async function continueBeforeFatalEntry(cluster: Cluster): Promise<number
   const report = JSON.parse(reporter.log.split("\n").find((line) => line.includes(REPORT)) ?? "");
   expect(report).toMatchObject({ level: "error", "entry-kind": "authRoleAdd", user: "root", deaths: 2 });
   const { "entry-index": index, "entry-bytes": bytes } = report;
-  const clusterIds = new Set<string | undefined>();
-  let raised = 0;
-  for (const member of cluster.members) {
-    // With --join, the reporter's store may not have a member's name yet. The command then has the id instead.
-    const name = new RegExp(`[=,](\\w+)=${member.peerUrl}\\b`).exec(report.command)?.[1];
-    const words = String(report.command)
-      .replaceAll(reporter.dataDir, member.dataDir)
-      .replace(/--name=\w+/, `--name=${name}`)
-      .replace(`urls=${reporter.peerUrl}`, `urls=${member.peerUrl}`)
-      .split(" ")
-      .slice(1);
-    const oldFiles = () => readdirSync(`${member.dataDir}/member`, { recursive: true });
-    const files = oldFiles();
-    const result = await run(quorate, words);
-    expect(result).toMatchObject({
-      code: 0,
-      stderr: expect.stringContaining(`entry ${index}: authRoleAdd, ${bytes} bytes, user root`),
-    });
-    expect(oldFiles()).toEqual(files);
-    expect(result.stderr.includes("with the same release")).toBe(cluster.members.length > 1);
-    raised = Number(/bumping latest revision: 4 \+ \d+ = (\d+)/.exec(result.stderr)?.[1]);
-    expect(raised).toBeGreaterThan(1e9);
-    clusterIds.add(/in cluster (\w+)/.exec(result.stdout)?.[1]);
-    cluster.replace(member, member.variant(words.filter((word) => /^--(data|wal)-dir/.test(word))));
+  const result = await run(quorate, String(report.command).split(" ").slice(1));
+  expect(result).toMatchObject({
+    code: 0,
+    stderr: expect.stringContaining(`entry ${index}: authRoleAdd, ${bytes} bytes, user root`),
+  });
+  const formerData = /the former data is in (\S+)\. /.exec(result.stderr)?.[1] ?? "";
+  expect(readdirSync(formerData, { recursive: true })).toContainEqual(expect.stringMatching(/state$/));
+  const raised = Number(/bumping latest revision: 4 \+ \d+ = (\d+)/.exec(result.stderr)?.[1]);
+  expect(raised).toBeGreaterThan(1e9);
+  reporter.start();
+  await reporter.ready();
+  for (const member of cluster.members.filter((other) => other !== reporter)) {
+    const healed = await run(quorate, ["heal", ...member.flags, "--discard-own-data", "--user=root:secret"]);
+    expect(healed.code, healed.stderr).toBe(0);
+    member.start();
+    await member.ready();
   }
-  expect([...clusterIds]).toEqual([expect.any(String)]);
-  await cluster.start();
   for (const each of cluster.clients) {
     await each.login("root", "secret");
     expect(await each.text("k")).toBe("last");
     expect((await each.unary(rpcs.AuthRoleList, {})).roles).toEqual([]);
   }
   expect((await cluster.client().put("k", "new")).header?.revision).toBe(raised + 1);
-  return deaths;
+  return { deaths, revision: raised + 1 };
 }
 
 async function restartUntilReport({ members }: Cluster): Promise<{ reporter: MemberProcess; deaths: number }> {

@@ -66,7 +66,7 @@ export class EntryDeaths {
     self.#note[DEATHS] = deaths;
     self.#write();
     self.#close();
-    reportDeaths(config, data, entry, deaths, log);
+    reportDeaths(config, entry, deaths, log);
     await sleep(REPORT_MS);
     return self;
   }

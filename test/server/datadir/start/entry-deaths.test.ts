@@ -5,7 +5,6 @@ import { afterEach, beforeEach, expect, test } from "vitest";
 import { ENTRY_NORMAL, type Entry, type EntryList, lazyEntries } from "../../../../raft/types.ts";
 import { EntryDeaths } from "../../../../src/server/datadir/start/entry-deaths.ts";
 import type { MemberData } from "../../../../src/server/datadir/start/member-data.ts";
-import { scratchCluster } from "../../../../src/server/datadir/start/members-ahead.ts";
 import { UnknownCommandError } from "../../../../src/server/state/unknown-command.ts";
 import { configOf } from "../../../../src/tools/cli/data/member-config.ts";
 import { BackendError } from "../../../../storage/store/errors.ts";
@@ -30,10 +29,7 @@ async function runInto(last: number, entries: EntryList = [1, 2, 3].map(entryAt)
   const note = (level: string) => (fields: object) =>
     logged.push(`${level} ${Reflect.get(fields, "entry-index") ?? "-"}`);
   const log = { ...silent, info: note("info"), warn: note("warn"), error: note("error") };
-  const data = {
-    restored: { applied: 0, before: { index: 0 }, entries },
-    machine: { cluster: scratchCluster([], [], 1) },
-  };
+  const data = { restored: { applied: 0, before: { index: 0 }, entries } };
   const part = await EntryDeaths.open(configOf({ "data-dir": folder }), data as unknown as MemberData, log);
   for (let index = 1; index <= last; index++) {
     part.applying(entryAt(index));
