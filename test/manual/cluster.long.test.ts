@@ -3,6 +3,7 @@ import { mkdirSync, readdirSync, renameSync, rmSync, symlinkSync } from "node:fs
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { AlarmRequestAlarmAction, AlarmType } from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
+import { readiness } from "../e2e/membership/join-cluster.ts";
 import { type MemberProcess, root } from "../support/cluster.ts";
 import { typeSession } from "../support/example-session.ts";
 import { until } from "../support/until.ts";
@@ -169,7 +170,11 @@ test("restore the backup in place, and heal another member", async () => {
 
 test("restore the backup for each member", async () => {
   const restored = await terminal.serveRestored(block("restore backup.db --data-dir data/new1"));
-  for (const member of restored) await expectGreetingAt(member);
+  // One member continues, and the others join it as learners.
+  for (const member of restored) {
+    await readiness(member, /^ok/);
+    await expectGreetingAt(member);
+  }
   expect(await terminal.type("etcdctl get later")).toBe("");
 });
 

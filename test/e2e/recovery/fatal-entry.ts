@@ -5,6 +5,7 @@ import { rpcs } from "../../../proto/generated/services.ts";
 import { type Cluster, type MemberProcess, quorate, startAll } from "../../support/cluster.ts";
 import { run } from "../../support/etcdctl.ts";
 import { compactAll, enableAuth, PATIENCE } from "../../support/requests.ts";
+import { readiness } from "../membership/join-cluster.ts";
 
 const REPORT = "keeps dying while it applies one log entry";
 
@@ -45,6 +46,7 @@ export async function continueBeforeFatalEntry(cluster: Cluster): Promise<{ deat
     expect(healed.code, healed.stderr).toBe(0);
     member.start();
     await member.ready();
+    await readiness(member, /^ok/);
   }
   for (const each of cluster.clients) {
     await each.login("root", "secret");

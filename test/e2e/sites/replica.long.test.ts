@@ -92,7 +92,7 @@ test("a replica that restarts while it is partitioned serves its own state, and 
   replica.start();
   await replica.logged("sends its clients to the other members");
   expect(await atReplica("get key --consistency=s")).toBe("key\nvalue\n");
-  await atReplica(`snapshot save --consistency=s ${join(cluster.directory, "backup.db")}`);
+  await atReplica(`snapshot save ${join(cluster.directory, "backup.db")}`);
   const read = await run("etcdctl", [`--endpoints=${replica.endpoint}`, "--command-timeout=1s", "get", "key"]);
   expect(read).toMatchObject({ code: 1, stdout: "" });
   await readiness(replica, /starting/);
