@@ -71,9 +71,9 @@ test("the first member tells its status while it is alone, and the writes of man
   expect(await ask(first.clientPort, "/v3/cluster/member/list")).toContain(cluster.member(1).peerUrl);
   const paths = ["/readyz", "/health", "/version", "/v3/kv/range", "/v3/maintenance/snapshot"];
   await Promise.all(paths.map(async (path) => expect(await ask(first.clientPort, path), path).toMatch(/^503 /)));
-  const write = (program: string, command: string) =>
-    run(program, [command, "k", "v", `--endpoints=${first.endpoint}`, ...patient]);
-  const writes = [write(quorate, "del"), ...Array.from({ length: 120 }, () => write("etcdctl", "put"))];
+  const write = (program: string, ...words: string[]) =>
+    run(program, [...words, `--endpoints=${first.endpoint}`, ...patient]);
+  const writes = [write(quorate, "del", "k"), ...Array.from({ length: 120 }, () => write("etcdctl", "put", "k", "v"))];
   // gRPC itself repeats a call only once.
   const wereRefused = async () => (await refused(first, "DeleteRange")) > 0 && (await refused(first, "Put")) > 2 * 120;
   await until("the writes were refused several times", wereRefused, 40_000);
