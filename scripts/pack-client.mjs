@@ -65,5 +65,5 @@ function readme() {
     );
   return `# quorate-client\n\n${description.description}.
 This package also contains the [API reference](docs/api.md) and the [manual of the whole library](docs/library.md).
-${section}`;
+${section.replaceAll("](api.md", "](docs/api.md")}`;
 }
