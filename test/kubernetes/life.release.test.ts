@@ -72,7 +72,8 @@ describe("a release of the chart", { timeout: STEP_MS }, () => {
 
   test.each([
     ["replicaCount=1", "replicaCount 1 is no majority of the present 3 members"],
-    ["tls.existingSecret=", "would turn TLS on or off"],
+    ["tls.existingSecret=", "other pods could read and change all data"],
+    ["tls.existingSecret=,insecure=true", "would turn TLS on or off"],
   ])("refuses an upgrade to %s", async (value, message) => {
     const before = await field("statefulset/quorate", ".metadata.generation");
     expect((await space.try(`${UPGRADE} --set ${value}`)).stderr).toContain(message);
