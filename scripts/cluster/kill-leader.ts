@@ -126,7 +126,7 @@ function localMembers(dataDir: string): readonly Killable[] {
     clientPort,
     runs,
     kill: () => process.kill(pid, "SIGKILL"),
-    comeback: `npm start starts ${name} again 5 s after its end`,
+    comeback: `npm start starts ${name} again 5 s after it has stopped`,
   }));
 }
 
