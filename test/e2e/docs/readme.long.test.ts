@@ -131,7 +131,7 @@ Ctrl-C stops the cluster and keeps its data.
     await three.until(READY);
     const killed = await run(join(clone, "scripts", "kill-leader.sh"), ["--local"], { timeoutMs: 90_000 });
     expect(killed.stdout).toMatch(
-      /^killed (quorate\d), the leader of term \d+\nquorate\d leads term \d+ and answers after [\d.]+ s\nnpm start starts \1 again 5 s after its end\n$/,
+      /^killed (quorate\d), the leader of term \d+\nquorate\d leads term \d+ and answers after [\d.]+ s\nnpm start starts \1 again 5 s after it has stopped\n$/,
     );
     const name = killed.stdout.split(/[ ,]/)[1];
     await three.until(`${name} was killed (SIGKILL). It starts again in 5 s.\n`);
