@@ -14,6 +14,12 @@ export const dyingBy = (DEATH: "exception" | "heap" | "kill") => ({
   NODE_OPTIONS: `--import=${new URL("../../support/fatal-role.mjs", import.meta.url).href}`,
 });
 
+/** The names of the files of the store and the log. */
+const dataFilesIn = (directory: string): string[] =>
+  readdirSync(directory, { recursive: true, withFileTypes: true })
+    .filter((entry) => entry.isFile() && /\/(state|wal)(\/|$)/.test(entry.parentPath))
+    .map(({ name }) => name);
+
 /** Returns the number of deaths before the report, and the revision of the first write after the restore. */
 export async function continueBeforeFatalEntry(cluster: Cluster): Promise<{ deaths: number; revision: number }> {
   onTestFinished(() => cluster.destroy());
@@ -30,13 +36,15 @@ export async function continueBeforeFatalEntry(cluster: Cluster): Promise<{ deat
   const report = JSON.parse(reporter.log.split("\n").find((line) => line.includes(REPORT)) ?? "");
   expect(report).toMatchObject({ level: "error", "entry-kind": "authRoleAdd", user: "root", deaths: 2 });
   const { "entry-index": index, "entry-bytes": bytes } = report;
+  const files = dataFilesIn(`${reporter.dataDir}/member`);
+  expect(files).not.toEqual([]);
   const result = await run(quorate, String(report.command).split(" ").slice(1));
   expect(result).toMatchObject({
     code: 0,
     stderr: expect.stringContaining(`entry ${index}: authRoleAdd, ${bytes} bytes, user root`),
   });
   const formerData = /the former data is in (\S+)\. /.exec(result.stderr)?.[1] ?? "";
-  expect(readdirSync(formerData, { recursive: true })).toContainEqual(expect.stringMatching(/state$/));
+  expect(dataFilesIn(formerData)).toEqual(expect.arrayContaining(files));
   const raised = Number(/bumping latest revision: 4 \+ \d+ = (\d+)/.exec(result.stderr)?.[1]);
   expect(raised).toBeGreaterThan(1e9);
   reporter.start();
