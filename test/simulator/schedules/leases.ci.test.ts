@@ -156,16 +156,31 @@ test("a leader that cannot apply a committed entry shows that in its status, and
     expect(await renew(leader, SHORT_LEASE.ID)).toBe(SHORT_LEASE.TTL);
   }));
 
-test("leases do not expire while the leader is not ready, because a balancer would let no renewal through", () =>
+test("leases do not age while the leader is not ready, because a balancer would let no renewal through", () =>
   play([INITIAL_MEMBERS], async (hosts, { world, sleep }) => {
     const [leader, ...followers] = await startAll(hosts);
-    await leader.server.propose({ leaseGrant: { ...LEASE, TTL: 20 } }, PATIENT);
+    await grant(leader);
+    await leader.server.propose({ leaseGrant: SHORT_LEASE }, PATIENT);
     for (const { pod } of followers) pod.diskState.stalledUntil = world.now + 40_000;
     void tryPut(leader, "key");
     await sleep(39_000);
     expect(leader.server.readiness.whyNotReady).toContain("commits nothing");
     while (leader.server.readiness.whyNotReady !== undefined) await sleep(10);
-    await sleep(700);
+    // The leader was ready for the first 7 to 8 s of the fault.
+    const livedMs = await lifeOfShortLease(leader, world, () => sleep(50));
+    expect(livedMs).toBeGreaterThan(1_900);
+    expect(livedMs).toBeLessThan(4_000);
     expect(leader.isLeader).toBe(true);
-    expect(await renew(leader, LEASE.ID)).toBe(20);
+    expect(await secondsLeft(leader)).toBeGreaterThan(47);
+  }));
+
+test("a lease whose revoke waits for a hanging majority is not renewed after the leases have stopped aging", () =>
+  play([INITIAL_MEMBERS], async (hosts, { world, sleep }) => {
+    const [leader, ...followers] = await startAll(hosts);
+    await leader.server.propose({ leaseGrant: SHORT_LEASE }, PATIENT);
+    await sleep(9_000);
+    for (const { pod } of followers) pod.diskState.stalledUntil = world.now + 30_000;
+    await sleep(29_000);
+    expect(leader.server.readiness.whyNotReady).toContain("commits nothing");
+    expect(await renew(leader, SHORT_LEASE.ID)).toBe(0);
   }));

@@ -43,7 +43,7 @@ export class LeaseKeeper implements Part {
       return replicator.propose({ leaseCheckpoint: { checkpoints } }, leaseGuard(replicator, term, []));
     });
     this.clock = new LeaseClock({
-      env: { now: () => clock.now(), scheduler: env.scheduler },
+      env: { now: () => this.#pauses.now(), scheduler: env.scheduler },
       expiryNow: () => this.#pauses.expiryNow(),
       scope: scope.child(clock),
       leases: machine.leases,
@@ -109,10 +109,11 @@ export class LeaseKeeper implements Part {
    * renew a lease only after its last response. So a delay of the apply counts as a pause of the leader.
    */
   ticked(): void {
-    const { machine, raft } = this.#replicator;
+    const { machine, raft, isLeader } = this.#replicator;
+    // If the leader is not ready, no member is. A balancer then lets no renewal through, and none waits to be read afterwards.
+    if (isLeader && this.#failsReadiness()) this.#pauses.stop();
+    else this.#pauses.resume();
     if (machine.appliedIndex < this.#awaitedIndex) return;
-    // If the leader is not ready, no member is. A balancer then lets no renewal through.
-    if (this.#replicator.isLeader && this.#failsReadiness()) return;
     this.#awaitedIndex = commitIndex(raft);
     this.#pauses.awake();
   }

@@ -13,7 +13,8 @@ interface Pause {
 }
 
 /**
- * Delays the expiry of leases on a leader that pauses, for example during SIGSTOP or on a hanging disk. Renewals then wait unread.
+ * The time of the leases, which can be stopped. It also delays their expiry on a leader that pauses, for example during SIGSTOP or on a
+ * hanging disk. Renewals then wait unread.
  *
  * A lease that runs out during a pause, or within an election timeout after it, expires an election timeout after that pause.
  * A pause that begins after the lease has run out does not delay it. So dead leases also end on a leader that pauses again and again.
@@ -26,6 +27,12 @@ export class Pauses {
   #awakeAt: number;
   /** The pauses that have ended within the last election timeout, oldest first. */
   #recent: Pause[] = [];
+  /** The reading of `clock` at which the time of the leases has stopped. Undefined while it runs. */
+  #stoppedAt: number | undefined;
+  /** The length of all earlier stops. */
+  #stoppedMs = 0;
+  /** `expiryNow` at the last stop. A lease that had expired then must stay so, because its revoke may be in the log. */
+  #expiredUpTo = Number.NEGATIVE_INFINITY;
 
   /** Leases follow `clock`, and pauses are measured by `env`. */
   constructor(clock: Env, env: Env, { heartbeatMs, electionMs }: Pick<Config, "heartbeatMs" | "electionMs">) {
@@ -45,14 +52,36 @@ export class Pauses {
     if (now > beganAt) this.#recent.push({ beganAt, endedAt: now });
   }
 
+  /** Leases do not age until `resume`. */
+  stop(): void {
+    this.#expiredUpTo = this.expiryNow();
+    this.#stoppedAt ??= this.#clock.now();
+  }
+
+  resume(): void {
+    if (this.#stoppedAt === undefined) return;
+    this.#stoppedMs += this.#clock.now() - this.#stoppedAt;
+    this.#stoppedAt = undefined;
+  }
+
+  /** The time from which deadlines count. It never goes back, and never runs faster than the clock. */
+  now(): number {
+    return (this.#stoppedAt ?? this.#clock.now()) - this.#stoppedMs;
+  }
+
   /** Lets `expiryNow` catch up with the clock. */
   forget(): void {
     this.#awakeAt = this.#env.now();
     this.#recent = [];
   }
 
-  /** The time up to which leases have expired. It never goes back, and is never ahead of the clock. */
+  /** The time up to which leases have expired. It never goes back, and is never ahead of `now`. */
   expiryNow(): number {
+    if (this.#stoppedAt !== undefined) return this.#expiredUpTo;
+    return Math.max(this.#expiredUpTo, this.#clockBeforePauses() - this.#stoppedMs);
+  }
+
+  #clockBeforePauses(): number {
     const now = this.#env.now();
     const upTo = Math.min(now, this.#recent[0]?.beganAt ?? this.#awakeAt + this.#allowedMs);
     // A delay between two readings of the same clock would make the result jump by the length of that delay.
