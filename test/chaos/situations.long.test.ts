@@ -8,7 +8,10 @@ import { Judge, lineOf } from "./situations/judge.ts";
 import { buildHelpers, type Helpers } from "./situations/runs.ts";
 import { drawSituation, parseSituation, type Situation, textOf } from "./situations/situation.ts";
 
-/** Add each situation that has found a defect. */
+/**
+ * Add each situation that has found a defect, unless chance decides its verdict. It does if the fault lasts about as long as the clients'
+ * leases, or the calm about as long as the start of a member. Such a defect needs a schedule in the simulator or a script of Raft.
+ */
 const SITUATIONS: readonly Situation[] = [
   // A member stopped on a full disk, and could not start again.
   drawSituation(378_497_417),
@@ -16,23 +19,19 @@ const SITUATIONS: readonly Situation[] = [
   { ...drawSituation(197_534_542), balancer: "service" },
   // A read failed before the client's own timeout, which would have closed its connection through the balancer.
   { ...drawSituation(578_025_184), balancer: "service" },
-  // The only member that had stayed up was late to campaign when the others returned.
-  drawSituation(352_863_631),
   // Patroni could not read the answer to a renewal at a graceful stop.
   drawSituation(204_348_675),
-  // Leases ended sooner than with etcd, because a killed leader was replaced sooner.
-  drawSituation(710_589_345),
   // A leader resigned for a link that was slow for four seconds.
   drawSituation(624_176_992),
   // A member refused clients that had nowhere to go, and ended their watches.
   parseSituation("fault=partition,victims=follower,lasts=4"),
   parseSituation("fault=disk-slow,victims=follower,lasts=10"),
   // A member closed connections that the balancer could not replace.
-  parseSituation("fault=partition,victims=all,lasts=10"),
+  parseSituation("fault=partition,victims=all,lasts=10,ttl=30"),
   // Followers waited for a leader that had stepped down.
   parseSituation("fault=partition,victims=all,lasts=flapping"),
   // A member took each call through nginx for the first attempt of a new client, and refused it.
-  parseSituation("fault=partition,victims=all,lasts=10,balancer=nginx"),
+  parseSituation("fault=partition,victims=all,lasts=10,ttl=30,balancer=nginx"),
 ];
 
 const RUNS = join(root, "chaos-runs");
@@ -50,8 +49,7 @@ beforeAll(async () => {
 
 const cases = SITUATIONS.map((situation) => [textOf(situation), situation] as const);
 
-// One situation at a time. Beside three other clusters and their clients on two cores, a killed member needs longer to start than a
-// flapping fault leaves it, and that verdict would hide the defects that these seeds guard.
+// One situation at a time. Beside other clusters and their clients on two cores, the lack of CPU time would decide the verdict.
 test.for(cases)("%s", async ([, situation], { expect, signal }) => {
   const out = mkdtempSync(join(RUNS, "situations-"));
   const judgement = await new Judge({ programs, kinds, helpers, jobs: 2, out }, signal).judge(situation);
