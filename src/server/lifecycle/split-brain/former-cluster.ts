@@ -56,8 +56,8 @@ export class FormerCluster {
     return (
       this.rival &&
       `this member has ${timelineId === undefined ? "no data" : `only revision ${revision}`}, but its archive has a former cluster ` +
-        `with the same peer URLs at revision ${this.rival.revision}. To continue that cluster, run \`quorate doctor\`. To begin a ` +
-        "new one, choose another --archive"
+        `with the same peer URLs at revision ${this.rival.revision}. To continue that cluster, start its other members, or run ` +
+        "`quorate doctor`. To begin a new one, choose another --archive"
     );
   }
 
