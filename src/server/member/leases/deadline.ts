@@ -6,7 +6,7 @@ export interface Deadline extends Queued {
   readonly id: bigint;
   /** The time-to-live after a renewal. */
   readonly ttlMs: number;
-  /** env.now() milliseconds. */
+  /** In milliseconds of the time of the leases (pauses.ts). */
   expiresAt: number;
   /** The lease is not revoked before this time, because a revoke is in flight or waits for its retry (expiryNow()). */
   retryAt: number;

@@ -110,9 +110,12 @@ export class LeaseKeeper implements Part {
    */
   ticked(): void {
     const { machine, raft, isLeader } = this.#replicator;
-    // If the leader is not ready, no member is. A balancer then lets no renewal through, and none waits to be read afterwards.
-    if (isLeader && this.#failsReadiness()) this.#pauses.stop();
-    else this.#pauses.resume();
+    // If the leader is not ready, usually no member is. A balancer then lets no renewal through, and none waits to be read afterwards.
+    if (isLeader && this.#failsReadiness()) {
+      this.#pauses.stop();
+      return;
+    }
+    this.#pauses.resume();
     if (machine.appliedIndex < this.#awaitedIndex) return;
     this.#awaitedIndex = commitIndex(raft);
     this.#pauses.awake();

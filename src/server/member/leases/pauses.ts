@@ -27,14 +27,14 @@ export class Pauses {
   #awakeAt: number;
   /** The pauses that have ended within the last election timeout, oldest first. */
   #recent: Pause[] = [];
-  /** The reading of `clock` at which the time of the leases has stopped. Undefined while it runs. */
+  /** The reading of `env` at which the time of the leases has stopped. Undefined while it runs. */
   #stoppedAt: number | undefined;
   /** The length of all earlier stops. */
   #stoppedMs = 0;
   /** `expiryNow` at the last stop. A lease that had expired then must stay so, because its revoke may be in the log. */
   #expiredUpTo = Number.NEGATIVE_INFINITY;
 
-  /** Leases follow `clock`, and pauses are measured by `env`. */
+  /** Leases follow `clock`, and pauses and stops are measured by `env`. */
   constructor(clock: Env, env: Env, { heartbeatMs, electionMs }: Pick<Config, "heartbeatMs" | "electionMs">) {
     this.#clock = clock;
     this.#env = env;
@@ -55,22 +55,28 @@ export class Pauses {
   /** Leases do not age until `resume`. */
   stop(): void {
     this.#expiredUpTo = this.expiryNow();
-    this.#stoppedAt ??= this.#clock.now();
+    this.#stoppedAt ??= this.#env.now();
   }
 
   resume(): void {
-    if (this.#stoppedAt === undefined) return;
-    this.#stoppedMs += this.#clock.now() - this.#stoppedAt;
+    this.#stoppedMs = this.#allStopsMs();
     this.#stoppedAt = undefined;
   }
 
-  /** The time from which deadlines count. It never goes back, and never runs faster than the clock. */
+  /** The time from which deadlines count. */
   now(): number {
-    return (this.#stoppedAt ?? this.#clock.now()) - this.#stoppedMs;
+    // In this order, a delay between the two readings can only make a deadline later.
+    const stoppedMs = this.#allStopsMs();
+    return this.#clock.now() - stoppedMs;
+  }
+
+  #allStopsMs(): number {
+    return this.#stoppedMs + (this.#stoppedAt === undefined ? 0 : this.#env.now() - this.#stoppedAt);
   }
 
   /** Lets `expiryNow` catch up with the clock. */
   forget(): void {
+    this.resume();
     this.#awakeAt = this.#env.now();
     this.#recent = [];
   }

@@ -23,3 +23,15 @@ test("through any stops and pauses, the time of the leases never goes back and n
     expect(pauses.expiryNow()).toBeLessThanOrEqual(pauses.now());
   }
 });
+
+test("a test that moves the clock during a stop still ages the leases", () => {
+  let [time, movedMs] = [0, 0];
+  const env = { now: () => time } as Env;
+  const clock = { now: () => time + movedMs } as Env;
+  const pauses = new Pauses(clock, env, { heartbeatMs: 100, electionMs: 1_000 });
+  pauses.stop();
+  time += 5_000;
+  movedMs += 3_600_000;
+  pauses.forget();
+  expect(pauses.expiryNow()).toBe(3_600_000);
+});
