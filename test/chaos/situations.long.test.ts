@@ -47,12 +47,19 @@ beforeAll(async () => {
   helpers = await buildHelpers(kinds);
 }, 900_000);
 
+/** Patroni gives up after 10 s. If all members are partitioned for just that long, the timing of its last attempt decides. */
+function kindsIn({ fault, victims, lasts }: Situation): ClientKind[] {
+  const isAtLimit = fault === "partition" && victims === "all" && lasts === 10;
+  return isAtLimit ? kinds.filter((kind) => kind !== "Patroni") : kinds;
+}
+
 const cases = SITUATIONS.map((situation) => [textOf(situation), situation] as const);
 
 // One situation at a time. Beside other clusters and their clients on two cores, the lack of CPU time would decide the verdict.
 test.for(cases)("%s", async ([, situation], { expect, signal }) => {
   const out = mkdtempSync(join(RUNS, "situations-"));
-  const judgement = await new Judge({ programs, kinds, helpers, jobs: 2, out }, signal).judge(situation);
+  const judge = new Judge({ programs, kinds: kindsIn(situation), helpers, jobs: 2, out }, signal);
+  const judgement = await judge.judge(situation);
   expect(judgement.verdict, `${lineOf(judgement)}\nThe logs are in ${out}`).toMatch(/^(better|equal)$/);
   rmSync(out, { recursive: true });
 });
