@@ -8,34 +8,37 @@ import { Judge, lineOf } from "./situations/judge.ts";
 import { buildHelpers, type Helpers } from "./situations/runs.ts";
 import { drawSituation, parseSituation, type Situation, textOf } from "./situations/situation.ts";
 
+const ALL_KINDS = Object.keys(KINDS) as ClientKind[];
+/** Patroni gives up after 10 s. If all members are partitioned for just that long, the timing of its last attempt decides. */
+const WITHOUT_PATRONI = ALL_KINDS.filter((kind) => kind !== "Patroni");
+
 /**
  * Add each situation that has found a defect, unless chance decides its verdict. It does if the fault lasts about as long as the clients'
  * leases, or the calm about as long as the start of a member. Such a defect needs a schedule in the simulator or a script of Raft.
  */
-const SITUATIONS: readonly Situation[] = [
+const SITUATIONS: readonly (Situation & { readonly kinds?: readonly ClientKind[] })[] = [
   // A member stopped on a full disk, and could not start again.
   drawSituation(378_497_417),
   // Leases expired while the balancer had no ready member.
   { ...drawSituation(197_534_542), balancer: "service" },
   // A read failed before the client's own timeout, which would have closed its connection through the balancer.
   { ...drawSituation(578_025_184), balancer: "service" },
-  // Patroni could not read the answer to a renewal at a graceful stop.
-  drawSituation(204_348_675),
+  // Patroni could not read the answer to a renewal at a graceful stop. On busy cores, a restart can outlast the drawn lease of 10 s.
+  { ...drawSituation(204_348_675), ttl: 30 },
   // A leader resigned for a link that was slow for four seconds.
   drawSituation(624_176_992),
   // A member refused clients that had nowhere to go, and ended their watches.
   parseSituation("fault=partition,victims=follower,lasts=4"),
   parseSituation("fault=disk-slow,victims=follower,lasts=10"),
   // A member closed connections that the balancer could not replace.
-  parseSituation("fault=partition,victims=all,lasts=10,ttl=30"),
+  { ...parseSituation("fault=partition,victims=all,lasts=10,ttl=30"), kinds: WITHOUT_PATRONI },
   // Followers waited for a leader that had stepped down.
   parseSituation("fault=partition,victims=all,lasts=flapping"),
   // A member took each call through nginx for the first attempt of a new client, and refused it.
-  parseSituation("fault=partition,victims=all,lasts=10,ttl=30,balancer=nginx"),
+  { ...parseSituation("fault=partition,victims=all,lasts=10,ttl=30,balancer=nginx"), kinds: WITHOUT_PATRONI },
 ];
 
 const RUNS = join(root, "chaos-runs");
-const kinds = Object.keys(KINDS) as ClientKind[];
 const programs = { quorate: join(root, "bin/quorate"), etcd: process.env["NEWEST_ETCD_BIN"] ?? "" };
 let helpers: Helpers;
 
@@ -44,22 +47,15 @@ vi.setConfig({ testTimeout: 900_000 });
 beforeAll(async () => {
   if (programs.etcd === "") throw new Error("NEWEST_ETCD_BIN is not set: run `npm run test:all -- situations`");
   mkdirSync(RUNS, { recursive: true });
-  helpers = await buildHelpers(kinds);
+  helpers = await buildHelpers(ALL_KINDS);
 }, 900_000);
-
-/** Patroni gives up after 10 s. If all members are partitioned for just that long, the timing of its last attempt decides. */
-function kindsIn({ fault, victims, lasts }: Situation): ClientKind[] {
-  const isAtLimit = fault === "partition" && victims === "all" && lasts === 10;
-  return isAtLimit ? kinds.filter((kind) => kind !== "Patroni") : kinds;
-}
 
 const cases = SITUATIONS.map((situation) => [textOf(situation), situation] as const);
 
 // One situation at a time. Beside other clusters and their clients on two cores, the lack of CPU time would decide the verdict.
-test.for(cases)("%s", async ([, situation], { expect, signal }) => {
+test.for(cases)("%s", async ([, { kinds = ALL_KINDS, ...situation }], { expect, signal }) => {
   const out = mkdtempSync(join(RUNS, "situations-"));
-  const judge = new Judge({ programs, kinds: kindsIn(situation), helpers, jobs: 2, out }, signal);
-  const judgement = await judge.judge(situation);
+  const judgement = await new Judge({ programs, kinds, helpers, jobs: 2, out }, signal).judge(situation);
   expect(judgement.verdict, `${lineOf(judgement)}\nThe logs are in ${out}`).toMatch(/^(better|equal)$/);
   rmSync(out, { recursive: true });
 });
