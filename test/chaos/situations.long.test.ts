@@ -9,7 +9,10 @@ import { buildHelpers, type Helpers } from "./situations/runs.ts";
 import { drawSituation, parseSituation, type Situation, textOf } from "./situations/situation.ts";
 
 const ALL_KINDS = Object.keys(KINDS) as ClientKind[];
-/** Patroni gives up after 10 s. If all members are partitioned for just that long, the timing of its last attempt decides. */
+/**
+ * Patroni gives up 10 s after its last renewal. A partitioned leader of etcd confirms renewals for up to 2 s without a quorum, and Quorate's
+ * does not. So Patroni can outlast a partition of all members for 10 s only with etcd.
+ */
 const WITHOUT_PATRONI = ALL_KINDS.filter((kind) => kind !== "Patroni");
 
 /**
@@ -52,10 +55,10 @@ beforeAll(async () => {
 
 const cases = SITUATIONS.map((situation) => [textOf(situation), situation] as const);
 
-// One situation at a time. Beside other clusters and their clients on two cores, the lack of CPU time would decide the verdict.
+// One run at a time. If two runs share two cores, the first store recovers while the clients of the second still repeat their calls.
 test.for(cases)("%s", async ([, { kinds = ALL_KINDS, ...situation }], { expect, signal }) => {
   const out = mkdtempSync(join(RUNS, "situations-"));
-  const judgement = await new Judge({ programs, kinds, helpers, jobs: 2, out }, signal).judge(situation);
+  const judgement = await new Judge({ programs, kinds, helpers, jobs: 1, out }, signal).judge(situation);
   expect(judgement.verdict, `${lineOf(judgement)}\nThe logs are in ${out}`).toMatch(/^(better|equal)$/);
   rmSync(out, { recursive: true });
 });
