@@ -40,7 +40,7 @@ ARG QUORATE_COMMIT
 LABEL org.opencontainers.image.title="Quorate" \
       org.opencontainers.image.description="A strongly consistent key-value store that speaks etcd's v3 API" \
       org.opencontainers.image.licenses="Apache-2.0" \
-      org.opencontainers.image.version="0.8.0" \
+      org.opencontainers.image.version="0.9.0" \
       org.opencontainers.image.revision="${QUORATE_COMMIT}"
 USER 1000:1000
 WORKDIR /data

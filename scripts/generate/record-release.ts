@@ -14,6 +14,7 @@ import { type Recording, tarballOf } from "../../test/support/released-data.ts";
 import { RELEASES, type Release } from "../../test/support/released-version.ts";
 import { recordDrill, recordHeartbeat } from "./recordings/archive.ts";
 import { recordBcrypt } from "./recordings/bcrypt.ts";
+import { recordCheckpoint } from "./recordings/checkpoint.ts";
 import { recordCluster } from "./recordings/cluster.ts";
 import { recordDumps } from "./recordings/dumps.ts";
 import { recordFailover } from "./recordings/failover.ts";
@@ -21,6 +22,7 @@ import { recordLargeLease, recordLargeTransaction } from "./recordings/fatal-ent
 import { recordFormat4 } from "./recordings/format-4.ts";
 import { recordInstallations } from "./recordings/installations.ts";
 import { recordKeyFiles } from "./recordings/key-files.ts";
+import { recordRecoveries } from "./recordings/recoveries.ts";
 import { recordStops } from "./recordings/stops.ts";
 import { recordVolumes } from "./recordings/volumes.ts";
 
@@ -32,6 +34,8 @@ const RECORDERS: Record<Recording, (release: Release, directory: string) => Prom
   drill: recordDrill,
   heartbeat: recordHeartbeat,
   dumps: recordDumps,
+  recoveries: recordRecoveries,
+  checkpoint: recordCheckpoint,
   "format-4": recordFormat4,
   bcrypt: recordBcrypt,
   volumes: recordVolumes,
@@ -40,7 +44,16 @@ const RECORDERS: Record<Recording, (release: Release, directory: string) => Prom
   "large-transaction": recordLargeTransaction,
   failover: recordFailover,
 };
-const OF_EACH_RELEASE: readonly Recording[] = ["cluster", "stops", "key-files", "drill", "heartbeat", "dumps"];
+const OF_EACH_RELEASE: readonly Recording[] = [
+  "cluster",
+  "stops",
+  "key-files",
+  "drill",
+  "heartbeat",
+  "dumps",
+  "recoveries",
+  "checkpoint",
+];
 
 const isRecording = (name: string): name is Recording => Object.hasOwn(RECORDERS, name);
 const [commit, ...names] = process.argv.slice(2);

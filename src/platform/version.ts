@@ -1,5 +1,5 @@
 /** The version in package.json. A test compares them. */
-export const QUORATE_VERSION = "0.8.0";
+export const QUORATE_VERSION = "0.9.0";
 
 /** The bundler defines this. scripts/build/stamp.mjs finds the commit. */
 declare const BUILT_FROM: string | undefined;
@@ -12,7 +12,7 @@ export const QUORATE_BUILD = QUORATE_COMMIT === "none" ? QUORATE_VERSION : `${QU
 
 /** Continues a sentence that begins with a member. Its data opens, but it must not run beside members of this release. */
 export const TOO_OLD =
-  "runs a release of Quorate that is too old: a rolling upgrade goes through 0.7.0, so upgrade that member first";
+  "runs a release of Quorate that is too old: a rolling upgrade skips no release, so upgrade that member first";
 
 /** The release of etcd that members of a new cluster report. */
 export const ETCD_API_VERSION = "3.6.14";

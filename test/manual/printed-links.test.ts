@@ -6,7 +6,7 @@ import { anchorsOf } from "../../scripts/manual/links.ts";
 import { root } from "../support/cluster.ts";
 import { projectFiles } from "../support/project-files.ts";
 
-/** The pages and anchors that 0.7.0 prints. Its members run beside this version during an upgrade. */
+/** The pages and anchors that 0.8.0 prints. Its members run beside this version during an upgrade. */
 const RELEASED = {
   "backup.md": [
     "back-up-to-a-snapshot-file",
@@ -24,15 +24,17 @@ const RELEASED = {
     "hardware-requirements-and-sizing",
     "memory",
   ],
-  "change.md": ["add-a-member-by-hand", "add-replace-and-move-members", "upgrade"],
+  "change.md": ["add-a-member-by-hand", "add-replace-and-move-members", "remove-a-member", "upgrade"],
   "commands.md": [],
   "compatibility.md": [],
   "design.md": [],
   "disaster-recovery.md": ["choose-a-timeline", "disaster-recovery", "heal-a-member"],
+  "faults.md": [],
   "findings.md": [],
   "flags.md": [],
   "from-etcd.md": ["replace-etcd-in-place"],
   "kubernetes.md": ["after-kubectl-scale"],
+  "limits.md": ["a-full-disk"],
   "monitor.md": [
     "ask-the-doctor",
     "before-a-restart",

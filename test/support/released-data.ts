@@ -13,6 +13,8 @@ export type Recording =
   | "drill"
   | "heartbeat"
   | "dumps"
+  | "recoveries"
+  | "checkpoint"
   | "format-4"
   | "bcrypt"
   | "volumes"

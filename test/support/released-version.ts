@@ -12,6 +12,7 @@ export const RELEASES = [
   "f93a2427",
   "34bf4af3",
   "87fa686a",
+  "8c354dd6",
 ] as const;
 export type Release = (typeof RELEASES)[number];
 export const LAST_RELEASE = RELEASES.at(-1) as Release;

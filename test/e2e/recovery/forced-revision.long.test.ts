@@ -80,8 +80,9 @@ test("the flag raises the revision of an adopted etcd, which keeps it after the 
   expect(await runWith([], etcdBinary)).toBe(raised + 1);
 });
 
-test("a cluster that 0.7.0 has forced opens with its revision, also with the flag", async () => {
-  const { runWith } = await survivorOf(releasedCommand("87fa686a"));
-  expect(await runWith(["--force-new-cluster"], releasedCommand("87fa686a"))).toBe(3);
-  expect(await runWith(["--force-new-cluster"], quorate)).toBe(4);
+test("a cluster that the last release has forced opens with its revision, also with the flag", async () => {
+  const released = releasedCommand(LAST_RELEASE);
+  const { runWith } = await survivorOf(released);
+  const raised = await runWith(["--force-new-cluster"], released);
+  expect(await runWith(["--force-new-cluster"], quorate)).toBe(raised + 1);
 });

@@ -13,6 +13,8 @@ test.each([
   ["34bf4af3", "json"],
   ["87fa686a", "json"],
   ["87fa686a", "yaml"],
+  ["8c354dd6", "json"],
+  ["8c354dd6", "yaml"],
 ] as const)("a dump of %s in %s brings back each key and value", { timeout: 400_000 }, async (release, format) => {
   const cluster = await startForTest(1);
   const directory = extractRecording(release, "dumps", cluster.directory);

@@ -16,7 +16,7 @@ import { archived } from "../../server/archive/disaster.ts";
 import { quorate } from "../../support/cluster.ts";
 import { run } from "../../support/etcdctl.ts";
 import { createForTest, directoryForTest } from "../../support/fixtures.ts";
-import { extractRecording, loadDisk, readJson } from "../../support/released-data.ts";
+import { extractRecording, loadDisk, type Recording, readJson } from "../../support/released-data.ts";
 import { LAST_RELEASE, RELEASES, type Release, releasedCommand } from "../../support/released-version.ts";
 import { succeed } from "../backup/data-moves.ts";
 import { forceKeepingRevision } from "./keep-revision.ts";
@@ -29,6 +29,7 @@ const FIXTURES = [
   { release: "f93a2427", hash: 3_738_754_379, history: "c67c615f0f16c700", appliedIndex: 93, lease: 0xe078ec2e6a2a3n },
   { release: "34bf4af3", hash: 1_776_862_221, history: "9526d29bafec4523", appliedIndex: 91, lease: 7n },
   { release: "87fa686a", hash: 4_128_913_888, history: "ce8136eb274e3a2b", appliedIndex: 90, lease: 7n },
+  { release: "8c354dd6", hash: 295_785_110, history: "b4be28a0d57b36fe", appliedIndex: 90, lease: 7n },
 ] as const;
 const REVISIONS = { hashRevision: 77, compactRevision: 56 };
 
@@ -116,6 +117,7 @@ test.for([
   { release: "f93a2427", id: "id-59e98ec690e692b2" },
   { release: "34bf4af3", id: "id-81c6de8d676002d9" },
   { release: "87fa686a", id: "id-43cdc62918c875e6" },
+  { release: "8c354dd6", id: "id-144b2da8f9617dda" },
 ] as const)(
   "an archive of $release keeps its id and register when it is continued, and the last release reads it",
   SLOW,
@@ -163,4 +165,31 @@ test.for(SINCE_0_6)("the archive's heartbeat of %s says how long a cluster may b
   const archive = new ThreadedArchive({ place, recipients: [], identities: [] });
   onTestFinished(() => archive.close());
   expect(await readHeartbeat(archive)).toMatchObject({ quietMs: 13_000 });
+});
+
+const SINCE_0_8 = RELEASES.slice(RELEASES.indexOf("8c354dd6"));
+
+async function startWith(release: Release, recording: Recording, name: string) {
+  const cluster = await createForTest(1);
+  renameSync(join(extractRecording(release, recording, cluster.directory), name), cluster.member(0).dataDir);
+  await cluster.start();
+  return cluster.client();
+}
+
+test.for(SINCE_0_8.flatMap((release) => ["forced", "restored", "unstarted"].map((name) => ({ release, name }))))(
+  "the recovered data of $release keeps its key and its raised revision: $name",
+  SLOW,
+  async ({ release, name }) => {
+    const client = await startWith(release, "recoveries", name);
+    expect(await client.text("key")).toBe("value");
+    expect((await client.put("later", "x")).header?.revision).toBeGreaterThan(2 ** 32);
+  },
+);
+
+test.for(SINCE_0_8)("a lease counts from the checkpoint that %s has stored", SLOW, async (release) => {
+  const client = await startWith(release, "checkpoint", "checkpoint");
+  const { TTL, grantedTTL } = await client.unary(rpcs.LeaseLeaseTimeToLive, { ID: 7n });
+  expect(grantedTTL).toBe(86_400);
+  expect(TTL).toBeGreaterThan(85_000);
+  expect(TTL).toBeLessThan(86_200);
 });

@@ -7,7 +7,7 @@ test("members whose peers seem too old say so, and go on serving", () =>
   play([INITIAL_MEMBERS], async (all, stage) => {
     intercept(stage, CAPACITY.path, () => ({ status: 404, body: "404 page not found\n" }));
     for (const host of await startAll(all)) {
-      await host.logs("a rolling upgrade goes through 0.7.0");
+      await host.logs("a rolling upgrade skips no release");
       expect(await tryPut(host, "key")).toBe("acknowledged");
     }
   }));

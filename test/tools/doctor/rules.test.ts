@@ -466,8 +466,8 @@ test("a member without a leader is not shown as serving, but keeps that state in
 });
 
 test.each([
-  ["0.6.0", "A rolling upgrade goes through 0.7.0, so upgrade m2 to that release first."],
-  ["0.7.0", "Finish the upgrade, one member at a time."],
+  ["0.7.0", "A rolling upgrade goes through 0.8.0, so upgrade m2 to that release first."],
+  ["0.8.0", "Finish the upgrade, one member at a time."],
 ])("the step for a member of %s among newer ones", (version, nextStep) => {
   const vitals = vitalsOf("b", NOW, { measured: { quorate: { ...QUORATE, version } } });
   const { problems } = diagnose({ changed: { b: { vitals } } });

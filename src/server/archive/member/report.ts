@@ -50,7 +50,7 @@ export interface FailedReplay {
 }
 
 export interface Report {
-  /** The wall clock of the member, without a correction. No member uses it, but 0.7.0 rejects a report without it. */
+  /** The wall clock of the member, without a correction. No member uses it, but 0.8.0 rejects a report without it. */
   readonly time: number;
   readonly archiveId?: string | undefined;
   readonly shipped?: TimelinePoint | undefined;

@@ -123,7 +123,6 @@ export class Autopilot implements Part {
       lagMs: this.#cluster.readiness.replicaLagMs,
       isCorrupt: this.#replicator.hasReplicaRole ? isNamedCorrupt(this.#replicator) : undefined,
       promotion: history?.supersedes && history,
-      ranksByRevision: true,
     };
   };
 

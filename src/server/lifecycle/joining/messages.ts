@@ -43,8 +43,6 @@ export interface View {
   readonly isCorrupt?: boolean | undefined;
   /** The timeline, if it supersedes others. */
   readonly promotion?: Timeline | undefined;
-  /** Always true. Without it, a member of 0.7.0 would rank two failovers by their times, and disagree with this one. */
-  readonly ranksByRevision?: boolean | undefined;
 }
 
 /**
@@ -73,7 +71,7 @@ export interface Presence {
   readonly archive?: ArchiveFinding | undefined;
   /** The id of the archive and its newest states. Initial members compare this text. */
   readonly archived?: string | undefined;
-  /** How many orders of `quorate set-voters` it has taken. 0.7.0 ends the start of a member that does not send it. */
+  /** How many orders of `quorate set-voters` it has taken. */
   readonly orders?: number | undefined;
   /** --replica, whatever its role is. Missing if the process is too old (`isTooOld`). */
   readonly hasReplicaFlag?: boolean | undefined;
@@ -220,7 +218,6 @@ const presence = objectOf<Presence>({
       lagMs: v.optional(count),
       isCorrupt: v.optional(v.boolean()),
       promotion: v.optional(v.custom((value) => asTimeline(value) !== undefined)),
-      ranksByRevision: v.optional(v.boolean()),
     }),
   ),
   application: v.optional(

@@ -1,4 +1,4 @@
-/** Converts between the messages of --join and their JSON. As 0.7.0 expects, two fields have other names there, and a role is two flags. */
+/** Converts between the messages of --join and their JSON. As 0.8.0 expects, two fields have other names there, and a role is two flags. */
 import { type MemberRole, ROLE_FLAGS, roleOf } from "../../../../storage/member-role.ts";
 
 type Fields = Record<string, unknown>;

@@ -27,7 +27,7 @@ export function renewalRequest(ID: bigint): Buffer {
   return encode(LeaseKeepAliveRequest, { ID });
 }
 
-/** See lease-batch.ts. Members of etcd and of 0.7.0 do not have this route. */
+/** See lease-batch.ts. Members of etcd do not have this route. */
 export const TIMES_TO_LIVE: UntimedQuestion<BatchOutcome<TimeAnswer>[]> = {
   method: "POST",
   path: "/quorate/times-to-live",

@@ -44,7 +44,7 @@ export const versions: Rule = ({ answering }) => {
       manual: "from-etcd.md#replace-etcd-in-place",
     };
   }
-  const tooOld = namesOf(measured.filter(({ vitals }) => /^0\.[0-6]\./.test(vitals.measured?.quorate?.version ?? "")));
+  const tooOld = namesOf(measured.filter(({ vitals }) => /^0\.[0-7]\./.test(vitals.measured?.quorate?.version ?? "")));
   return {
     ...common,
     kind: "different-versions",
@@ -52,7 +52,7 @@ export const versions: Rule = ({ answering }) => {
     title: `The members run different versions: ${listed(texts)}`,
     nextStep:
       tooOld.length > 0
-        ? `A rolling upgrade goes through 0.7.0, so upgrade ${listed(tooOld)} to that release first.`
+        ? `A rolling upgrade goes through 0.8.0, so upgrade ${listed(tooOld)} to that release first.`
         : "Finish the upgrade, one member at a time.",
     manual: "change.md#upgrade",
   };

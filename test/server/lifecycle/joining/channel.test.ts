@@ -52,7 +52,7 @@ test.for([null, 7, { ...from, urls: ["no URL"] }, { ...from, view: {} }, { ...fr
     expect(await channel(TOKEN, deliver, own).ask(URL)).toHaveProperty("text", expect.stringContaining("status 400")),
 );
 
-test("member records travel as `seats` and `seatId`, which 0.7.0 sends and expects", async () => {
+test("member records travel as `seats` and `seatId`, which 0.8.0 sends and expects", async () => {
   const records = [
     { id: "a", name: ',"records":,"seats":{"recordId":{"seatId":', urls: [URL], role: "voter" as const },
   ];
