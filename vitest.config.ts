@@ -15,7 +15,7 @@ const common = {
   hookTimeout: 120_000,
   expect: { poll: { timeout: 60_000 } },
   setupFiles: ["scripts/test/cpu-time.ts"],
-  // Most files have a vitest of their own, which would compile the same sources again.
+  // Each suite has a vitest of its own, which would compile the same sources again.
   experimental: { fsModuleCache: true },
 };
 

@@ -1,6 +1,6 @@
 /**
  * Writes the tables of metrics in docs/metrics.md. It reads the source, because a running member has only the metrics of its own
- * settings. test/e2e/monitoring/metrics.ci.test.ts compares the page with a running member.
+ * settings. test/e2e/monitoring/metrics.long.test.ts compares the page with a running member.
  */
 import { readdirSync, readFileSync } from "node:fs";
 import { writeGeneratedPart } from "./generated-file.ts";

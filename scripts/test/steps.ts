@@ -10,12 +10,12 @@ import { NOTES_FILE, readNotes } from "./notes.ts";
 import { lineOf, type Result, summaryOf } from "./summary.ts";
 
 export interface Step {
-  /** The steps of a suite have the same name, and each has one file. */
   readonly name: string;
-  readonly file?: string;
   readonly tools?: readonly Tool[];
-  /** A step that asks for all cores of the machine, or for more, runs alone. One that asks for none runs beside any others. */
+  /** A step that asks for all cores of the machine, or for more, runs alone. One that asks for none runs in the background. */
   readonly cores: number;
+  /** Steps in the background may go on while this one has all cores. */
+  readonly allowsBackground?: boolean;
   readonly command: readonly [string, ...string[]];
   readonly env?: Readonly<Record<string, string>>;
   /** If it fails, the later steps do not run. */
@@ -56,15 +56,15 @@ export async function runSteps(
   machine = availableParallelism(),
 ): Promise<string[]> {
   const folder = mkdtempSync(join(tmpdir(), "quorate-steps-"));
-  const results: Result[] = steps.map(({ name, file }) => ({ name, file, failure: "not run", notes: [] }));
+  const results: Result[] = steps.map(({ name }) => ({ name, failure: "not run", notes: [] }));
   const provided = new Set<Tool>();
   let ended = 0;
 
   const run = async (step: Step, result: Result, path: string): Promise<void> => {
     const start = performance.now();
     // The output of steps that run side by side would mix.
-    const output = step.cores >= machine && step.file === undefined ? undefined : `${path}.log`;
-    if (step.file === undefined) print(`\n== ${step.name}`);
+    const output = step.cores >= machine ? undefined : `${path}.log`;
+    print(`\n== ${step.name}`);
     try {
       const tools = (step.tools ?? []).filter((tool) => !provided.has(tool));
       provide(tools);
@@ -76,8 +76,7 @@ export async function runSteps(
     }
     result.time = { start, end: performance.now() };
     result.notes = readNotes(path);
-    const isWorthReading = step.file === undefined || result.failure !== undefined;
-    if (output !== undefined && isWorthReading && existsSync(output)) print(readFileSync(output, "utf8"));
+    if (output !== undefined && existsSync(output)) print(readFileSync(output, "utf8"));
     print(`[${++ended}/${steps.length}] ${lineOf(result)}`);
   };
 
@@ -85,7 +84,8 @@ export async function runSteps(
   let free = machine;
   for (const [i, step] of steps.entries()) {
     const cores = Math.min(step.cores, machine);
-    while (cores === machine ? running.size > 0 : free < cores) await Promise.race(running);
+    const isAlone = cores === machine && !step.allowsBackground;
+    while (isAlone ? running.size > 0 : free < cores) await Promise.race(running);
     if (await isInterrupted(interrupted)) break;
     free -= cores;
     const result = results[i] as Result;

@@ -14,11 +14,9 @@ export interface Suite {
   readonly command?: string;
   /** A file gets a slow tool of this list only if its code names the tool (file-tools.ts). */
   readonly tools?: readonly Tool[];
-  /** How many cores the command, or each file, keeps busy. */
+  /** How many cores the command, or each file, keeps busy. All files of a suite share one vitest. */
   readonly cores: number;
-  /** These files wait for timeouts most of the time, and count as half a core. */
-  readonly waiting?: readonly string[];
-  /** Its files share one vitest, and use the Node at hand. Other suites outside of `npm test` use the Node that ships. */
+  /** Its files use the Node at hand. Other suites outside of `npm test` use the Node that ships. */
   readonly isUnit?: boolean;
   /** Its files only compute, and no result depends on a real clock. They get the time in which the following suites wait. */
   readonly isBackground?: boolean;
@@ -34,7 +32,8 @@ const NETWORK: readonly Tool[] = ["ip", "nft", "namespaces"];
 const IN_DOCKER = "scripts/with-engine.sh node scripts/test/test-docker.mjs FILES";
 
 export const SUITES: Readonly<Record<string, Suite>> = {
-  static: { tier: "quick", command: "npm run check", cores: 1 },
+  // It runs beside the unit tests.
+  static: { tier: "quick", command: "npm run check", cores: 0 },
   unit: { tier: "quick", rest: "*", cores: 1, isUnit: true },
 
   tools: {
@@ -42,12 +41,28 @@ export const SUITES: Readonly<Record<string, Suite>> = {
     files: [
       "{chaos,embed,explore,oracle,patroni,scripts}/*",
       "simulator/*/*",
-      // These are too slow for `npm test`, which has the rest of their folders.
-      "tools/cli/{adopt,data-commands,channel,restore}",
-      "client/{balancer,fake-timers,opening-limit,recipes/recipes,request-queue}",
+      // Each of these takes more than three seconds of CPU time. `npm test` has the rest of their folders.
+      "client/{balancer,credentials,empty-variables,expiry,fake-timers,known-options,mistakes,opening-limit}",
+      "client/{other-context,recipes/recipes,request-queue,traces}",
+      "e2e/docs/tutorial",
+      "platform/logging/log-pino",
+      "raft/{hostile,random}",
+      "server/archive/{held-pruning,stores,trusted-cas,which-timeline-to-continue}",
+      "server/client-port/rpc/{conformance,http2/limits}",
+      "server/config/etcd-flags",
+      "server/datadir/{etcd/adoption,etcd/return-to-etcd,files/damaged-data,files/install}",
+      "server/member/{failed-start,leases/lease-memory,member,replicas,timeline/branches}",
+      "server/peer/{snapshot,tls,transport}",
+      "server/recovery/{force/force-new-cluster,heal/rebuild,restore/salvage}",
+      "server/replication/proposed-again",
+      "server/state/{auth/permissions,determinism,large-lease,model,paged-lists}",
+      "server/watch/{catch-up,model}",
+      "simulator/simulator",
+      "storage/{bbolt,bbolt-damage,index-memory,key-file,key-tree,level-backend,mvcc-model,range-counts}",
+      "storage/{segment-faults,segment-repair,segment-store,transfer,wal-crash,wal-damage,wal-repair}",
+      "tls/chain",
+      "tools/cli/{adopt,certs,data-commands,channel,restore,yaml-file}",
       "tools/console/command",
-      "server/datadir/{etcd/adoption,etcd/return-to-etcd,files/install}",
-      "server/recovery/{force/force-new-cluster,heal/rebuild}",
     ],
     cores: 1,
     isUnit: true,
@@ -55,24 +70,17 @@ export const SUITES: Readonly<Record<string, Suite>> = {
   shell: { tier: "ci", command: "shellcheck -x --severity=warning SCRIPTS", tools: ["shellcheck"], cores: 1 },
   workflows: { tier: "ci", command: "actionlint", tools: ["actionlint"], cores: 1 },
   "quick-search": { tier: "ci", command: "npm run explore -- --quick --jobs CORES", cores: 1 },
-  archive: { tier: "ci", files: ["server/archive/*.ci"], tools: [...CLUSTER, "age", "minio"], cores: 1 },
-  browser: {
-    tier: "ci",
-    files: ["tools/console/*.ci", "e2e/auth/web-pages.ci"],
-    tools: [...CLUSTER, "chromium"],
-    cores: 1,
-  },
   simulations: {
     tier: "ci",
-    files: ["simulator/*.ci", "server/{datadir/files/install,lifecycle/all-situations}.ci"],
+    files: ["simulator/*.ci", "server/{datadir/files/install,lifecycle/all-situations,recovery/*}.ci"],
     cores: 1,
     isBackground: true,
   },
-  clusters: { tier: "ci", rest: "*.ci", tools: [...CLUSTER, "newer etcd", "helm"], cores: 1 },
+  clusters: { tier: "ci", rest: "*.ci", tools: [...CLUSTER, "newer etcd", "age", "minio"], cores: 1 },
   chaos: { tier: "ci", command: "npm run chaos -- --seed 1 --members 3 --seconds 45", tools: NETWORK, cores: 2 },
   shapes: { tier: "ci", command: "node scripts/test/scale.mjs --seed 7 --rounds 2 --percent 4 --patient", cores: 2 },
-  containers: { tier: "ci", files: ["docker/image"], command: IN_DOCKER, cores: ALL_CORES },
 
+  containers: { tier: "all", files: ["docker/image"], command: IN_DOCKER, cores: ALL_CORES },
   "long-alone": {
     tier: "all",
     files: ["tools/doctor/problems.long", "e2e/resources/{client-load,long-log}.long"],
@@ -85,14 +93,17 @@ export const SUITES: Readonly<Record<string, Suite>> = {
     tools: [...NETWORK, "newest etcd", "nginx"],
     cores: ALL_CORES,
   },
-  explore: { tier: "all", command: "npm run explore -- --jobs CORES --seconds 3600", cores: 1 },
-  manual: { tier: "all", files: ["manual/site.long"], tools: ["chromium"], cores: 1 },
-  "long-browser": { tier: "all", files: ["tools/console/*.long"], tools: [...CLUSTER, "chromium"], cores: 1 },
+  explore: { tier: "all", command: "npm run explore -- --jobs CORES --seconds 3600", cores: 2 },
+  browser: {
+    tier: "all",
+    files: ["tools/console/*.long", "e2e/auth/web-pages.long", "manual/site.long"],
+    tools: [...CLUSTER, "chromium"],
+    cores: 1,
+  },
   long: {
     tier: "all",
     rest: "*.long",
-    waiting: ["e2e/{sites/distance,membership/membership-errors,recovery/no-majority}.long"],
-    tools: [...CLUSTER, ...NETWORK, "newer etcd", "newest etcd"],
+    tools: [...CLUSTER, ...NETWORK, "newer etcd", "newest etcd", "age", "helm", "minio"],
     cores: 1,
   },
 

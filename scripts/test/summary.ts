@@ -3,7 +3,6 @@ import type { Note } from "./notes.ts";
 
 export interface Result {
   readonly name: string;
-  readonly file: string | undefined;
   failure: string | undefined;
   /** Undefined if the step has not run. */
   time?: { readonly start: number; readonly end: number };
@@ -33,17 +32,12 @@ function costs(notes: readonly Note[]): string[] {
     .map(({ file, cpuSeconds }) => `${cpuSeconds.toFixed(1).padStart(6)} s CPU  ${file}`);
 }
 
-/** A step with several files gets a further line for each. */
+/** Each file of the step gets a further line. */
 export function lineOf(result: Result): string {
-  const files = costs(result.notes);
-  const subject = result.file === undefined ? result.name : (files.pop() ?? result.file);
-  return [`${clock([result])}  ${subject} ${verdict(result.failure)}`, ...files].join("\n");
+  return [`${clock([result])}  ${result.name} ${verdict(result.failure)}`, ...costs(result.notes)].join("\n");
 }
 
-function failuresOf({ file, failure, time, notes }: Result): string[] {
-  const tests = notes.flatMap((note) => ("failure" in note ? note.failure : []));
-  return tests.length === 0 && file !== undefined && time !== undefined ? [`${file}: ${failure}`] : tests;
-}
+const failuresOf = ({ notes }: Result): string[] => notes.flatMap((note) => ("failure" in note ? note.failure : []));
 
 export function summaryOf(results: readonly Result[]): string {
   const costliest = costs(results.flatMap(({ notes }) => notes)).slice(-COSTLIEST_SHOWN);

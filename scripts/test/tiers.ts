@@ -4,7 +4,7 @@ import { relative } from "node:path";
 import { projectFiles } from "../../test/support/project-files.ts";
 import { toolsOf } from "./file-tools.ts";
 import type { Step } from "./steps.ts";
-import { filesOf, matching, TEST_FILES } from "./suite-files.ts";
+import { filesOf, TEST_FILES } from "./suite-files.ts";
 import { ALL_CORES, SUITES, type Suite, type Tier } from "./suites.ts";
 
 export const COMMANDS = {
@@ -61,21 +61,14 @@ function stepsOfSuite(name: string, suite: Suite, files: string[], machine: numb
     const [program = "", ...words] = suite.command.split(" ").flatMap((word) => values[word]?.() ?? word);
     return [{ name, tools, cores, command: [program, ...words] }];
   }
-  if (suite.isUnit) return [{ name, cores: ALL_CORES, command: [...VITEST, ...files], env: workers(machine, cores) }];
-  if (suite.isBackground) {
-    return [{ name, cores: 0, command: [...LOW_PRIORITY, ...LONG_VITEST, ...files], env: workers(machine, cores) }];
-  }
-  const waiting = matching(suite.waiting).filter((file) => files.includes(file));
-  // Steps start in order, so those with half a core must be next to each other.
-  return [...new Set([...waiting, ...files])].map((file) => {
-    return {
-      name,
-      file,
-      tools: toolsOf(file, tools),
-      cores: waiting.includes(file) ? 0.5 : cores,
-      command: [...LONG_VITEST, file],
-    };
-  });
+  const vitest = suite.isUnit ? VITEST : LONG_VITEST;
+  const step = {
+    name,
+    tools: [...new Set(files.flatMap((file) => toolsOf(file, tools)))],
+    env: workers(machine, cores),
+  };
+  if (suite.isBackground) return [{ ...step, cores: 0, command: [...LOW_PRIORITY, ...vitest, ...files] }];
+  return [{ ...step, cores: ALL_CORES, allowsBackground: cores === 1, command: [...vitest, ...files] }];
 }
 
 /** `names` are those of suites and of single files. */

@@ -103,6 +103,17 @@ test("a step without cores runs beside the others, and a step with all cores wai
   expect(failed).toEqual([]);
 });
 
+test("a step with all cores can allow the background to go on", async () => {
+  const root = mkdtempSync(join(tmpdir(), "quorate-steps-"));
+  onTestFinished(() => rmSync(root, { recursive: true }));
+  const awaiting = 'for _ in $(seq 3000); do [ -e "$0" ] && exit; sleep 0.02; done; exit 1';
+  const { failed } = await report([
+    { name: "a", cores: 0, command: ["bash", "-c", awaiting, join(root, "b")] },
+    { name: "b", cores: 2, allowsBackground: true, command: ["touch", join(root, "b")] },
+  ]);
+  expect(failed).toEqual([]);
+});
+
 test.runIf(process.platform === "linux")("the CPU time of a file includes that of its processes", async () => {
   const root = mkdtempSync(join(tmpdir(), "quorate-steps-"));
   onTestFinished(() => rmSync(root, { recursive: true }));
@@ -112,6 +123,6 @@ test.runIf(process.platform === "linux")("the CPU time of a file includes that o
   const code = `test("a", () => void require("node:child_process").execFileSync("node", ["-e", "${burn}"]));`;
   writeFileSync(join(root, "a.test.js"), code);
   const command = [process.execPath, "node_modules/vitest/vitest.mjs", "run", "--root", root] as const;
-  const { text } = await report([{ name: "a", file: "a.test.js", cores: 1, command }]);
-  expect(Number(/([\d.]+) s CPU {2}\S*a\.test\.js passed/.exec(text)?.[1])).toBeGreaterThanOrEqual(1);
+  const { text } = await report([{ name: "a", cores: 1, command }]);
+  expect(Number(/([\d.]+) s CPU {2}\S*a\.test\.js/.exec(text)?.[1])).toBeGreaterThanOrEqual(1);
 });

@@ -26,7 +26,7 @@ test("test:all has all of CI, and CI has all of npm test", async () => {
 });
 
 test("every name in the table has a file", () => {
-  const patterns = Object.values(SUITES).flatMap(({ files = [], waiting = [] }) => [...files, ...waiting]);
+  const patterns = Object.values(SUITES).flatMap(({ files = [] }) => files);
   const names = [...patterns, ...ISOLATED].flatMap((pattern) => {
     const [before, choices = "", after = ""] = pattern.split(/[{}]/);
     return choices.split(",").map((choice) => `${before}${choice}${after}`);
@@ -57,8 +57,8 @@ test("chosen files get the tools of their suite, and flags alone choose the unit
 test.each([
   ["e2e/replication/crash.ci", []],
   ["e2e/migration/mixed.ci", ["etcd", "newer etcd"]],
-  ["e2e/api/websocket.ci", ["newer etcd"]],
-  ["kubernetes/chart.ci", ["helm"]],
+  ["e2e/api/websocket.long", ["newer etcd"]],
+  ["kubernetes/chart.long", ["helm"]],
   ["server/archive/disaster.ci", ["etcd", "minio"]],
 ])("%s gets only the slow tools that it or its helpers use", async (name, expected) => {
   for (const command of ["quick", "ci"] as const) {
@@ -85,10 +85,18 @@ test("a folder stands for its own unit tests, which need no tool", async () => {
   await expect(steps("quick", "test/release")).rejects.toThrow("test/release has no unit tests");
 });
 
-test("a single file runs as it does in its suite", async () => {
+test("the files of a suite share one vitest, and a single file runs as it does there", async () => {
   const file = "test/e2e/replication/crash.ci.test.ts";
-  const whole = await steps("ci", "clusters");
-  expect(await steps("ci", file)).toEqual([whole[0], whole.find((step) => step.file === file)]);
+  const [build, whole, ...more] = await steps("ci", "clusters");
+  const single = { ...whole, tools: expect.any(Array), command: [...(whole?.command.slice(0, 4) ?? []), file] };
+  expect([whole?.command.slice(4), more]).toEqual([filesOf("clusters"), []]);
+  expect(await steps("ci", file)).toEqual([build, single]);
+});
+
+test("the guarantees in test/README.md name each file of the suite clusters", () => {
+  const [, table = ""] = /## Guarantees(.*?)\n## /s.exec(readFileSync("test/README.md", "utf8")) ?? [];
+  const named = matching([...table.matchAll(/`test\/([\w/*-]+\.ci)\.test\.ts`/g)].map(([, name = ""]) => name));
+  expect(named).toEqual(filesOf("clusters"));
 });
 
 test("simulations run beside the real clusters with a low priority, and no test of theirs has a shorter timeout", async () => {

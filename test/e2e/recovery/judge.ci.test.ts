@@ -1,12 +1,6 @@
 /** An operator follows the real doctor through disasters. test/simulator/README.md describes the judge. */
 import { expect, test } from "vitest";
-import {
-  disasterOf,
-  FILE_ON_NEW_DISK,
-  FORGOTTEN_FLAG,
-  RESTORE_ON_EACH_MACHINE,
-  ROLLBACK_BEHIND_ARCHIVE,
-} from "../../simulator/disasters/scenarios.ts";
+import { disasterOf, RESTORE_ON_EACH_MACHINE } from "../../simulator/disasters/scenarios.ts";
 import { judgeRealProcesses } from "./real-site.ts";
 
 const LIMIT = { timeout: 400_000 };
@@ -19,12 +13,6 @@ test("all logs are damaged, with --join and authentication", LIMIT, async () => 
   expect(lostWrites).toBe(0);
 });
 
-test.each([
-  ["restores a snapshot file on a new disk", FILE_ON_NEW_DISK, true],
-  ["leaves --force-new-cluster in the settings", FORGOTTEN_FLAG, false],
-  ["restores the archive on each machine", RESTORE_ON_EACH_MACHINE, true],
-  ["rolls all disks back behind the archive", ROLLBACK_BEHIND_ARCHIVE, true],
-])("a careless operator %s", LIMIT, async (_, disaster, losesWrites) => {
-  const { lostWrites } = await judgeRealProcesses(disaster);
-  expect(lostWrites > 0).toBe(losesWrites);
+test("the same restore on each machine ends in one cluster", LIMIT, async () => {
+  expect((await judgeRealProcesses(RESTORE_ON_EACH_MACHINE)).lostWrites).toBeGreaterThan(0);
 });

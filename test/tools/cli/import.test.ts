@@ -1,5 +1,5 @@
 /**
- * Imports a directory that has the layout of an etcd's, so that no etcd is needed. test/e2e/migration/etcd-directory.ci.test.ts
+ * Imports a directory that has the layout of an etcd's, so that no etcd is needed. test/e2e/migration/etcd-directory.long.test.ts
  * imports real ones.
  */
 

@@ -106,7 +106,7 @@ async function check(
 
 const seeds = Array.from({ length: effort(4, 48) }, (_, seed) => seed);
 
-test.each(seeds)("seed %i", { timeout: 600_000 }, async (seed) => {
+test.each(seeds)("seed %i", async (seed) => {
   const random = createRandom(seed);
   const life = {
     cutsLog: seed % 4 !== 0,

@@ -52,7 +52,7 @@ async function copy(from: string, to: string, random: Random, meanwhile: () => P
 
 const seeds = Array.from({ length: effort(4, 64) }, (_, seed) => seed);
 
-test.each(seeds)("seed %i", { timeout: 600_000 }, async (seed) => {
+test.each(seeds)("seed %i", async (seed) => {
   const random = createRandom(seed);
   const root = directoryForTest();
   const [live, source, target] = [join(root, "live"), join(root, "copy"), join(root, "new")];

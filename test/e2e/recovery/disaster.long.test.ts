@@ -98,7 +98,7 @@ describe("a lost quorum", () => {
   });
 });
 
-// corruption.ci.test.ts repairs a member whose log is not behind.
+// corruption.long.test.ts repairs a member whose log is not behind.
 test("a damaged or missing state store is reported, and `heal --endpoints` repairs it, also after the others have cut their logs", async () => {
   cluster = await startCluster(3, SHORT_LOG);
   const [member, other] = (await cluster.followers()) as [MemberProcess, MemberProcess];
