@@ -37,7 +37,7 @@ describe("m1 with --join and without usable data", () => {
     expect(m1([running(2, { leader: 3 }), tooOld])).toEqual({ kind: "apply", url: url(2) });
     expect(m1([m2.down, tooOld])).toMatchObject({
       kind: "wait",
-      reason: expect.stringMatching(/^m3 .* through 0\.7\.0/),
+      reason: expect.stringMatching(/^m3 .* too old: a rolling upgrade skips no release/),
     });
   });
 

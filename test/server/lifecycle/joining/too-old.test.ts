@@ -9,7 +9,7 @@ import { setVoters } from "../../../../src/tools/cli/members/set-voters.ts";
 import { recover } from "../../../../src/tools/cli/repair/force/force-command.ts";
 import { FakeEnv } from "../../../support/fake-env.ts";
 
-const ADVICE = /m1 runs a release of Quorate that is too old: a rolling upgrade goes through 0\.7\.0/;
+const ADVICE = /m1 runs a release of Quorate that is too old: a rolling upgrade skips no release/;
 const urls = ["http://m1:2380"];
 const records = [
   { id: "1", name: "m1", urls, role: "voter" as const },
@@ -41,7 +41,13 @@ function meet(presence: Presence) {
     reads: { barrier: async () => undefined },
     reroute: () => undefined,
   };
-  const context = { replicator, channel, ownView: () => ({ ...OF_0_7.view, memberId: "2" }) } as unknown as JoinContext;
+  const membership = { isAwaited: () => false, maxLearners: 1 };
+  const context = {
+    replicator,
+    channel,
+    membership,
+    ownView: () => ({ ...OF_0_7.view, memberId: "2" }),
+  } as unknown as JoinContext;
   return { context, command: { env, channel, urls, say: () => undefined }, orders };
 }
 

@@ -18,7 +18,7 @@ const mute: Program = () => {
   throw new PeerCallError("timeout", true);
 };
 
-const WARNING = expect.stringMatching(/^m2: a peer runs .* too old: a rolling upgrade goes through 0\.7\.0/);
+const WARNING = expect.stringMatching(/^m2: a peer runs .* too old: a rolling upgrade skips no release/);
 
 /** Member 1 and its peer. */
 function setUp() {
