@@ -16,30 +16,24 @@ const BRANCH_ADVICE =
   "A member was rolled back to an older copy of its data, so this member may have the only copy of some writes. Save them with " +
   "`quorate snapshot save FILE --consistency=s` from this member. Then run `quorate doctor`, which compares the data and names the next step";
 
-/** The answer of a member that has withdrawn because an operator has promoted the replicas of its cluster. */
+/** The answer of a member that has withdrawn because it has yielded to another timeline. */
 export const SUPERSEDED = new Refusal(Code.Unavailable, "etcdserver: the cluster has continued without this member");
 
 const SUPERSEDED_ADVICE =
-  "This member may have the only copy of some writes. Save them with `quorate snapshot save FILE --consistency=s` from this member. Then stop it, " +
-  "run `quorate heal` with its settings, and start it again";
-
-/** The answer of a member that has withdrawn because members in its settings or in its member list serve another timeline. */
-export const OTHER_CLUSTER = new Refusal(
-  Code.Unavailable,
-  "etcdserver: another cluster runs at the addresses of this member's peers",
-);
-
-const OTHER_CLUSTER_ADVICE =
   "This member may have the only copy of some writes. Save them with `quorate snapshot save FILE --consistency=s` from this member. " +
   "Then run `quorate doctor`, which compares the data and names the next step";
+
+/** A member of 0.8.0 also withdraws with this answer, and a client of this release may meet one during an upgrade. */
+const OTHER_CLUSTER = "etcdserver: another cluster runs at the addresses of this member's peers";
 
 /** The withdrawals of a member that still has its files, and what the operator should do after each. */
 export const WITHDRAWAL_ADVICE: ReadonlyMap<Refusal, string> = new Map([
   [OTHER_BRANCH, BRANCH_ADVICE],
   [SUPERSEDED, SUPERSEDED_ADVICE],
-  [OTHER_CLUSTER, OTHER_CLUSTER_ADVICE],
 ]);
 
 export function isWithdrawal(message: unknown): boolean {
-  return [DATA_LOST, ...WITHDRAWAL_ADVICE.keys()].some((refusal) => refusal.message === message);
+  return (
+    message === OTHER_CLUSTER || [DATA_LOST, ...WITHDRAWAL_ADVICE.keys()].some((refusal) => refusal.message === message)
+  );
 }

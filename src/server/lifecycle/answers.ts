@@ -1,22 +1,19 @@
 /** What others see of a process that has the settings of a member, also while it takes no part in Raft. */
 import { type CurrentState, type StateName, stateText } from "../../platform/member-state.ts";
-import { JOIN_PATH, RECOVERY_PATH, SOURCE_PATH } from "../peer/timeline-claim.ts";
+import { JOIN_PATH, SOURCE_PATH } from "../peer/timeline-claim.ts";
 import type { LoopDeps } from "./host.ts";
 import type { JoinEndpoint } from "./joining/endpoint.ts";
 import type { OwnSource } from "./own-source.ts";
-import type { Siblings } from "./split-brain/siblings.ts";
 
 /** From now on, the process answers the doctor and the surveys of its peers. */
 export function answerSurveys(
   { config, state, answerDoctor, answerPeers }: LoopDeps,
   ownSource: OwnSource,
   joinEndpoint: () => JoinEndpoint | undefined,
-  siblings?: Siblings,
 ): void {
   answerDoctor?.(ownSource.describe);
   answerPeers?.(async (_method, path, body, _headers, address) => {
-    if (path === SOURCE_PATH) return { status: 200, body: JSON.stringify(ownSource.describe()) };
-    if (path === RECOVERY_PATH) return siblings?.answer();
+    if (path === SOURCE_PATH) return { status: 200, body: JSON.stringify(ownSource.answer(body)) };
     const { name } = state;
     if (path === JOIN_PATH && !config.join) return undefined;
     // For the others, a member that has withdrawn is down.

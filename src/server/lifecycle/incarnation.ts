@@ -2,6 +2,7 @@ import { AlarmRequestAlarmAction, AlarmType } from "../../../proto/generated/etc
 import { isStoreDamage } from "../../../storage/store/errors.ts";
 import { SUPERSEDED } from "../../api/data-lost.ts";
 import { hexId } from "../../api/ids.ts";
+import { QuietLog } from "../../platform/logging/quiet-log.ts";
 import type { StateName } from "../../platform/member-state.ts";
 import { durationText } from "../../platform/metrics/slow-steps.ts";
 import { isDamage, LostDataError } from "../datadir/files/damaged-data.ts";
@@ -10,21 +11,23 @@ import { bootstrap, type Opening, type Source } from "../datadir/start/bootstrap
 import type { EntryDeaths } from "../datadir/start/entry-deaths.ts";
 import { lossAfterReplay } from "../datadir/start/lost-entries.ts";
 import { type MemberData, release } from "../datadir/start/member-data.ts";
+import { idToMark } from "../datadir/timeline/own-timeline.ts";
 import type { Split } from "../datadir/timeline/split.ts";
 import { type Member, type MemberDeps, startMember } from "../member/member.ts";
 import { replayCheck } from "../member/replay.ts";
 import { isNamedCorrupt } from "../member/upkeep/corruption-alarm.ts";
 import type { ForceOrder } from "../recovery/force/force-new-cluster.ts";
+import { isUnborn, type Verdict } from "../recovery/rules.ts";
 import { withTimeout } from "../replication/timers.ts";
-import type { Follow, GiveWay, Retire } from "./decisions/actions.ts";
+import type { SuccessorCheck } from "./archive-checks/successor-check.ts";
+import type { Retire } from "./decisions/actions.ts";
 import type { AttachedPorts, LoopDeps, RunnerEvents } from "./host.ts";
 import type { Finding } from "./inspect.ts";
 import { Autopilot } from "./joining/autopilot.ts";
 import type { Channel } from "./joining/channel.ts";
-import { RivalCheck } from "./split-brain/rival-check.ts";
-import type { Siblings } from "./split-brain/siblings.ts";
-import type { SuccessorCheck } from "./split-brain/successor-check.ts";
-import { urlsAtAllSites } from "./survey.ts";
+import type { OwnSource } from "./own-source.ts";
+import { RecoveryPoll } from "./recovery-poll.ts";
+import { reportAt, urlsAtAllSites } from "./survey.ts";
 
 const SLOW_SYNC_MS = 1_000;
 /** A disk that hangs must not keep a damaged member running, nor one that stops. All acknowledged writes are synced already. */
@@ -38,18 +41,17 @@ export interface RunOptions {
   retire?: Retire;
   hasNewStore?: boolean;
   successorCheck?: SuccessorCheck | undefined;
-  siblings?: Siblings;
+  ownSource?: OwnSource;
 }
 
 interface Restart {
   /** Continues the log line "restarting". */
   readonly why: string;
   readonly finding?: Finding;
-  /** The archive shows that a restore has replaced the data. */
+  /** The archive or a peer shows that another timeline has replaced the data. */
   readonly isOutdated?: boolean;
   /** `quorate force-new-cluster` has chosen this member. */
   readonly forceOrder?: ForceOrder;
-  readonly follow?: Follow | GiveWay;
 }
 
 /** A member from the opening of its data until all is closed. A member that needs other data ends its incarnation, and begins another. */
@@ -59,6 +61,7 @@ export class Incarnation {
   autopilot: Autopilot | undefined;
   readonly #deps: LoopDeps & RunnerEvents;
   readonly #ended = new AbortController();
+  readonly #quietLog: QuietLog;
   #entryDeaths: EntryDeaths | undefined;
   /** They may still be opening at the end. The next incarnation needs their addresses. */
   #ports: Promise<AttachedPorts> | undefined;
@@ -74,6 +77,7 @@ export class Incarnation {
 
   constructor(deps: LoopDeps & RunnerEvents) {
     this.#deps = deps;
+    this.#quietLog = new QuietLog(deps.env, deps.log);
   }
 
   /** See `bootstrap`. */
@@ -178,17 +182,9 @@ export class Incarnation {
     return data;
   }
 
-  #depsOf(data: MemberData, { successorCheck, siblings }: RunOptions, channel: Channel | undefined): MemberDeps {
+  #depsOf(data: MemberData, { successorCheck, ownSource }: RunOptions, channel: Channel | undefined): MemberDeps {
     const heal = (): void => this.#restart({ why: "to heal" });
     const onForce = (order: ForceOrder): void => this.#restart({ why: "to continue alone", forceOrder: order });
-    const onSuperseded = (action: Follow | GiveWay | Retire): void => {
-      if (action.kind === "retire") this.#retire(data, action);
-      else
-        this.#restart({
-          why: `to follow the ${action.kind === "follow" ? "promoted" : "recovered"} cluster`,
-          follow: action,
-        });
-    };
     return {
       ...this.#deps,
       entryDeaths: this.#entryDeaths,
@@ -205,14 +201,17 @@ export class Incarnation {
         this.#setState("withdrawn", reason);
       },
       onRemoved: () => this.#removed(data),
-      watchSiblings: (replicator, cluster, after) => siblings?.watch(replicator, cluster, after, onSuperseded),
-      checkRivals: (replicator, cluster) => new RivalCheck(replicator, cluster, this.#deps),
+      ...(ownSource && {
+        createRecoveryPoll: (replicator, cluster) => {
+          const onVerdict = (verdict: Verdict): void => this.#follow(verdict, data, ownSource);
+          return new RecoveryPoll(replicator, cluster, { ...this.#deps, ownSource, onVerdict });
+        },
+      }),
       ...(channel && {
         createAutopilot: (replicator, cluster) => {
           this.autopilot = new Autopilot(replicator, cluster, channel, {
             onFatal: this.#deps.onFatal,
             onForce,
-            onSuperseded,
           });
           return this.autopilot;
         },
@@ -258,16 +257,33 @@ export class Incarnation {
     });
   }
 
+  /** Only the loop replaces data, after it has applied the rules once more to the closed log. */
+  #follow(verdict: Verdict, data: MemberData, ownSource: OwnSource): void {
+    if (verdict.kind === "run") {
+      const { reason, lacks } = verdict;
+      ownSource.lacksMachines = lacks;
+      if (reason !== undefined) this.#quietLog.warn({ reason }, "cannot serve yet");
+    } else if (verdict.kind === "yield" && !isUnborn(ownSource.describe())) {
+      this.#retire(data, { ...verdict, kind: "retire" });
+    } else this.#restart({ why: "because it has met another timeline", isOutdated: true });
+  }
+
   /** The member leaves at once, and does not wait for its disk. The marker keeps it out if it starts again while it is partitioned. */
-  #retire(data: MemberData, { reason, split }: Retire): void {
+  #retire(data: MemberData, { reason, peer }: Retire): void {
     const { disk, config, log, state } = this.#deps;
-    const timelineId = this.member?.describe().timeline?.id ?? data.timeline.history?.id;
-    if (this.member === undefined || timelineId === undefined || state.name === "withdrawn") return;
+    const timelineId = this.member?.describe().timeline?.id ?? idToMark(data.timeline);
+    if (this.member === undefined || state.name === "withdrawn") return;
     const withdrawing = this.member.withdraw(reason, SUPERSEDED).catch(this.#exit);
-    this.#retiring ??= markSuperseded(disk, config, timelineId, split).catch((error: unknown) => {
+    const mark = async (): Promise<Split | undefined> => {
+      const stored = await markSuperseded(disk, config, timelineId, undefined);
+      const [url] = peer?.timeline?.supersedes?.[0] === timelineId ? (peer.urls ?? []) : [];
+      const split = url && (await reportAt(url, this.#deps))?.history?.split;
+      return split ? await markSuperseded(disk, config, timelineId, split) : stored;
+    };
+    this.#retiring ??= mark().catch((error: unknown) => {
       const advice = "do not start it again with this data";
       log.error({ error: String(error), advice }, "could not mark the data of this member as superseded");
-      return split;
+      return undefined;
     });
     this.#retirement = withdrawing.then(() => this.#retiring);
   }

@@ -1,4 +1,5 @@
 /** Says what the disk of a member has. It only reads, and decide.ts says what follows from a finding. */
+
 import type { Disk } from "../../../storage/disk/disk.ts";
 import type { MemberRecord } from "../../../storage/stored-json.ts";
 import type { WalMetadata } from "../../../storage/wal/wal.ts";
@@ -11,10 +12,13 @@ import type { MemberData } from "../datadir/start/member-data.ts";
 import { membersAfter } from "../datadir/start/members-ahead.ts";
 import { findObstacle, type Obstacle } from "../datadir/start/obstacles.ts";
 import { tornEntry } from "../datadir/start/torn-force.ts";
+import type { MemberList } from "../datadir/timeline/birth.ts";
 import { pendingRaise } from "../datadir/timeline/forced-raise.ts";
-import { hasWrites } from "../datadir/timeline/recovery.ts";
 import type { Timeline } from "../datadir/timeline/timeline-file.ts";
 import { isNamedCorrupt } from "../member/upkeep/corruption-alarm.ts";
+import { describeData, describeProcess } from "../recovery/describe.ts";
+import { isUnborn } from "../recovery/rules.ts";
+import type { Source } from "../recovery/source.ts";
 import type { ArchiveFinding } from "./joining/messages.ts";
 
 /** What the data says about its member, as far as it can be read. */
@@ -33,14 +37,14 @@ export interface Intact extends Identity {
   readonly ids: WalMetadata;
   readonly members: readonly MemberRecord[];
   readonly isOnlyVoter: boolean;
-  /** If a recovery has begun the timeline, and clients have written since: the peer URLs of the cluster that it has replaced. */
-  readonly replacedUrls?: readonly string[] | undefined;
+  /** The data is recovered, and its timeline has not taken a write yet. */
+  readonly isUnborn: boolean;
   /** The index of the last entry in the log, committed or not. */
   readonly lastIndex: number;
   /** The members and the removed members at the end of the log. */
   readonly latestMembers: readonly MemberRecord[];
   readonly removedIds: readonly bigint[];
-  /** The member has met the promoted replicas of its cluster. */
+  /** The member has yielded to a rival. */
   readonly isSuperseded: boolean;
   /** The alarm CORRUPT names this member. */
   readonly isNamedCorrupt: boolean;
@@ -58,7 +62,7 @@ export interface Damaged extends Identity {
   readonly isInterrupted?: boolean;
   /** A repair was tried. Some damage of a log needs no other member. */
   readonly isTried: boolean;
-  /** The data may be intact, but waits to be replaced by that of a promoted cluster. `historyId` is that cluster's. */
+  /** The data may be intact, but waits to be replaced by that of another timeline. `historyId` is that timeline's. */
   readonly isFollowing?: boolean;
 }
 
@@ -90,6 +94,8 @@ export function objectionOfFormerData(config: Config, finding: Finding, archive?
 export interface Inspection {
   readonly finding: Finding;
   readonly data?: MemberData;
+  /** What the member tells about intact data. */
+  readonly source?: Source;
 }
 
 /** Looks at the files without opening the store or the log. */
@@ -118,9 +124,9 @@ export function blockedByDamage(error: unknown): Finding & { readonly kind: "blo
 }
 
 export function inspectOpenData(config: Config, data: MemberData): Inspection {
-  const recovery = data.timeline.history?.recovery;
   const members = data.ahead.cluster.members();
   const latest = membersAfter(data.machine.cluster, data.restored.entries, config.maxLearners);
+  const source = sourceOfOpenData(config, data, latest);
   const finding: Intact = {
     kind: "intact",
     ids: data.wal.metadata,
@@ -129,7 +135,7 @@ export function inspectOpenData(config: Config, data: MemberData): Inspection {
     members,
     isOnlyVoter: confStateOf(members).voters.join() === String(data.memberId),
     lastIndex: Math.max(data.wal.lastIndex, data.machine.appliedIndex),
-    replacedUrls: recovery && hasWrites(recovery, data.machine) ? recovery.peers : undefined,
+    isUnborn: isUnborn(source),
     latestMembers: latest.members(),
     removedIds: latest.removed(),
     isSuperseded: data.isSuperseded,
@@ -137,5 +143,17 @@ export function inspectOpenData(config: Config, data: MemberData): Inspection {
     tornForceAt: tornEntry(config, data)?.index,
     isRaisePending: pendingRaise(data) !== undefined,
   };
-  return { finding, data };
+  return { finding, data, source };
+}
+
+/** `list` has the members at the end of the log. The member may have acknowledged a promotion that has completed the birth. */
+function sourceOfOpenData(config: Config, data: MemberData, list: MemberList): Source {
+  const { machine, restored, timeline, clusterId, memberId, isSuperseded } = data;
+  const { index, term } = restored.entries.at(-1) ?? restored.before;
+  const revision = machine.mvcc.currentRevision;
+  // No leader is elected in term 1, so such a member has only the bootstrap entries.
+  if (term <= 1 && revision <= 1 && !timeline.candidate?.birth) return { kind: "empty", ...describeProcess(config) };
+  const extent = { revision, term, index, unapplied: Math.max(0, index - machine.appliedIndex), lacks: [] };
+  const described = describeData(config, { timeline, list, extent, clusterId, memberId });
+  return { kind: "offline", ...described, hasAuth: machine.auth.isEnabled, isSuperseded };
 }

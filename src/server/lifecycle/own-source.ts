@@ -4,12 +4,19 @@ import type { Disk } from "../../../storage/disk/disk.ts";
 import type { Env } from "../../platform/env.ts";
 import type { Logger } from "../../platform/logging/log.ts";
 import type { StateName } from "../../platform/member-state.ts";
+import { parseAddress } from "../../platform/network/address.ts";
 import type { Config } from "../config/config.ts";
 import type { ArchivedEnd } from "../datadir/start/member-data.ts";
+import { describeProcess } from "../recovery/describe.ts";
 import type { Source } from "../recovery/source.ts";
 import { sourceOnDisk } from "../recovery/survey.ts";
 
 const WAITING_STATES: readonly StateName[] = ["waiting", "healing", "joining", "removed"];
+/** A caller asks again within this time, as long as it runs. */
+const CALLER_MS = 10_000;
+/** Callers choose their URLs. */
+const MAX_CALLERS = 32;
+const MAX_CALLER_BYTES = 2_048;
 
 interface Deps {
   readonly config: Config;
@@ -24,7 +31,9 @@ interface Deps {
 interface Progress {
   readonly deps: Deps;
   /** Undefined unless an incarnation runs. */
-  readonly member: { describe(): Source } | undefined;
+  readonly member: { describe(callers: readonly string[]): Source } | undefined;
+  /** Set while the loop has opened intact data. */
+  readonly opened?: Source | undefined;
   readonly awaitsRestore: boolean | undefined;
   readonly successorCheck?:
     | { endBeyond(timelineId: string | undefined, lastIndex: number): ArchivedEnd | undefined }
@@ -35,7 +44,12 @@ interface Progress {
 /** Answers the surveys of peers and of the doctor, in every state of the process. */
 export class OwnSource {
   isHealCommand = false;
+  /** What the process had when it began to join another timeline. `follows` names that timeline. */
+  following: Partial<Source> | undefined;
+  lacksMachines: number | undefined;
   readonly #progress: () => Progress;
+  /** The time of the last question from each peer URL. */
+  readonly #calledAt = new Map<string, number>();
   /** Set while the member waits for its peers or for an operator. */
   #waitingData: WaitingData | undefined;
   #repairsUntil = Number.NEGATIVE_INFINITY;
@@ -45,17 +59,37 @@ export class OwnSource {
   }
 
   readonly describe = (): Source => {
-    const { deps, member, awaitsRestore, archivedRival, successorCheck } = this.#progress();
-    const waiting = deps.env.now() < this.#repairsUntil ? undefined : this.#waitingData?.source;
-    const idle: Source = waiting
-      ? { ...waiting, awaitsRestore, archivedRival }
-      : { kind: "busy", name: deps.config.name };
-    const hasTlsFailure = deps.hasTlsFailure?.();
-    const source = member?.describe() ?? { ...idle, isHealCommand: this.isHealCommand, hasTlsFailure };
+    const { deps, member, opened, awaitsRestore, archivedRival, successorCheck } = this.#progress();
+    const { isHealCommand, lacksMachines } = this;
+    const idle = (): Source => {
+      const isTelling = this.#waitingData !== undefined && deps.env.now() >= this.#repairsUntil;
+      const waiting = isTelling ? (opened ?? this.#waitingData?.source) : undefined;
+      const busy = { ...describeProcess(deps.config), ...opened, kind: "busy" } as const;
+      const told = waiting ? { ...waiting, awaitsRestore, archivedRival } : busy;
+      return { ...told, ...this.following, isHealCommand, hasTlsFailure: deps.hasTlsFailure?.() };
+    };
+    const source = { ...(member?.describe(this.callers) ?? idle()), lacksMachines };
     const end = source.extent && successorCheck?.endBeyond(source.timeline?.id, source.extent.index);
     if (end === undefined || source.hasLeader) return source;
     return { ...source, isBehindArchive: true, archivedRival: { timeline: end.timelineId, revision: end.revision } };
   };
+
+  /** The peer URLs of the processes that have asked lately. One of them may be a rival that this member does not name. */
+  get callers(): string[] {
+    const now = this.#progress().deps.env.now();
+    for (const [url, at] of this.#calledAt) if (now > at + CALLER_MS) this.#calledAt.delete(url);
+    return [...this.#calledAt.keys()];
+  }
+
+  /** The question has the peer URLs of its sender, if that is a member. */
+  answer(question: Buffer): Source {
+    const text = question.length > MAX_CALLER_BYTES ? "" : question.toString();
+    for (const url of text.split(",").filter((each) => parseAddress(each)?.kind === "tcp")) {
+      const hasRoom = this.#calledAt.has(url) || this.callers.length < MAX_CALLERS;
+      if (hasRoom) this.#calledAt.set(url, this.#progress().deps.env.now());
+    }
+    return this.describe();
+  }
 
   /** The member may still repair its data without its peers, so it answers that it is busy until this time. */
   expectRepairUntil(time: number): void {
@@ -93,7 +127,7 @@ class WaitingData {
       this.#source = await sourceOnDisk(config, disk, stopSignal);
     } catch (error) {
       if (!stopSignal.aborted) log.warn({ error: String(error) }, "could not find out what the data directory has");
-      this.#source = { kind: "unknown", name: config.name };
+      this.#source = { kind: "unknown", ...describeProcess(config) };
     }
   }
 }

@@ -1,12 +1,14 @@
 /** Tells the operator of a member that refuses its damaged data what to do, as the plan says. */
+
 import { resolve } from "node:path";
 import { messageOf } from "../../../storage/is-error.ts";
 import { readOverview } from "../archive/overview.ts";
 import type { Config } from "../config/config.ts";
 import { restoreCommand } from "../datadir/start/restore-command.ts";
+import { configuredMembers } from "../recovery/describe.ts";
 import { planRecovery } from "../recovery/plan.ts";
 import { labelOfListed, type Source, sourceText } from "../recovery/source.ts";
-import { configuredMembers, sourceOnDisk, sourcesInArchive, surveyPeers } from "../recovery/survey.ts";
+import { sourceOnDisk, sourcesInArchive, surveyPeers } from "../recovery/survey.ts";
 import { withTimeout } from "../replication/timers.ts";
 import type { Host } from "./host.ts";
 import { ASK_MS } from "./survey.ts";
@@ -30,7 +32,7 @@ export async function restoreAdvice(
   isInImage: boolean,
 ): Promise<RestoreAdvice | undefined> {
   const found = await sourceOnDisk(config, host.disk);
-  const own = { ...found, members: found.members ?? configuredMembers(config) };
+  const own = { ...found, birth: undefined, members: found.members ?? configuredMembers(config) };
   const [peers, archived] = await Promise.all([
     surveyPeers(config, own, ASK_MS.other, host),
     surveyArchive(config, host),
@@ -48,6 +50,7 @@ export async function restoreAdvice(
   if (
     plan.kind === "serving" ||
     plan.kind === "quorum" ||
+    plan.kind === "birth" ||
     peers.some(({ kind }) => kind === "unknown" || kind === "busy")
   )
     return { advice: advising(`Other members are running, so ${HEAL}`) };
@@ -55,7 +58,7 @@ export async function restoreAdvice(
   const first =
     silent.length === 0 ? [] : [`${silent.join(", ")} do not answer, but may have more data. Start them, and ${HEAL}`];
   if (plan.kind === "no data") return first.length > 0 ? { advice: advising(...first) } : undefined;
-  const lead = silent.length === 0 ? "Run" : "If they are lost for good, run";
+  const lead = silent.length === 0 ? "Run" : "If they are lost for good, add --confirm-lost, and run";
   if (plan.source !== own && plan.source.kind !== "archive")
     return {
       advice: advising(...first, `${lead} \`quorate ${plan.command}\` with the settings of ${plan.source.name}`),

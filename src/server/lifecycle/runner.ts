@@ -1,5 +1,7 @@
 /** The one loop of the life cycle: inspect the disk, survey the peers, decide, and execute the action. See README.md. */
+
 import { assert, must } from "../../../raft/assert.ts";
+import { SUPERSEDED } from "../../api/data-lost.ts";
 import { hexId } from "../../api/ids.ts";
 import type { Logger } from "../../platform/logging/log.ts";
 import { CurrentState, type StateName } from "../../platform/member-state.ts";
@@ -8,18 +10,24 @@ import type { Config } from "../config/config.ts";
 import { refuseUnprotectedBootstrap } from "../config/protection.ts";
 import { adoptEtcd, keepOutEtcd } from "../datadir/etcd/adoption.ts";
 import { setRemovedAside } from "../datadir/files/damaged-data.ts";
-import { MARKS, setMark } from "../datadir/files/markers.ts";
+import { MARKS, markSuperseded, setMark } from "../datadir/files/markers.ts";
 import { memberDirOf } from "../datadir/files/state-files.ts";
 import type { Source } from "../datadir/start/bootstrap.ts";
 import { refuseOldInitialMembers, refuseOtherVersions } from "../datadir/start/join.ts";
-import { type ArchivedEnd, release } from "../datadir/start/member-data.ts";
+import { type ArchivedEnd, type MemberData, release } from "../datadir/start/member-data.ts";
+import { idToMark, writeOwnTimeline } from "../datadir/timeline/own-timeline.ts";
 import type { Timeline } from "../datadir/timeline/timeline-file.ts";
 import type { Member } from "../member/member.ts";
+import { describeProcess } from "../recovery/describe.ts";
 import { warnOfUsedFlag } from "../recovery/force/force-flag.ts";
 import type { ForceOrder } from "../recovery/force/force-new-cluster.ts";
+import { namedUrlsOf } from "../recovery/rules.ts";
+import { sourcesAt } from "../recovery/survey.ts";
 import { answerSurveys, enterState } from "./answers.ts";
+import { FormerCluster } from "./archive-checks/former-cluster.ts";
+import { SuccessorCheck } from "./archive-checks/successor-check.ts";
 import { decide, dependsOnPeers } from "./decide.ts";
-import type { Action, DiskSituation, Fetch, Follow, GiveWay, Situation } from "./decisions/actions.ts";
+import type { Action, DiskSituation, Fetch, Join, Meeting, Situation } from "./decisions/actions.ts";
 import { decideFromDisk } from "./decisions/from-disk.ts";
 import { assertInvariants } from "./decisions/invariants.ts";
 import { Forcing } from "./forcing.ts";
@@ -28,14 +36,10 @@ import type { Host, LoopDeps, RunnerEvents } from "./host.ts";
 import { Incarnation, type RunOptions } from "./incarnation.ts";
 import { blockedByDamage, type Finding, type Inspection, inspect, inspectOpenData } from "./inspect.ts";
 import { ArchivedCluster } from "./joining/archived-cluster.ts";
-import { memberUrlsOf } from "./joining/channel.ts";
 import { JoinEndpoint } from "./joining/endpoint.ts";
 import { isAt, isSameCluster, runningMembers } from "./joining/presences.ts";
 import { OwnSource } from "./own-source.ts";
-import { FormerCluster } from "./split-brain/former-cluster.ts";
-import { Siblings } from "./split-brain/siblings.ts";
-import { SuccessorCheck } from "./split-brain/successor-check.ts";
-import { isFollowing, NO_SURVEY, Surveyor } from "./survey.ts";
+import { ASK_MS, isFollowing, NO_SURVEY, reportAt, Surveyor } from "./survey.ts";
 import { Waiting } from "./waiting.ts";
 
 /** The time for running client calls when the member stops, and when it restarts within its process. */
@@ -68,7 +72,6 @@ interface Attempt {
   readonly surveyor: Surveyor;
   readonly waiting: Waiting;
   readonly forceOrder: ForceOrder | undefined;
-  follow: Follow | GiveWay | undefined;
   repairs: number;
   hasNewStore: boolean;
 }
@@ -79,7 +82,6 @@ export class MemberRunner {
   readonly #archived: ArchivedCluster | undefined;
   readonly #successorCheck: SuccessorCheck | undefined;
   readonly #formerCluster: FormerCluster | undefined;
-  readonly #siblings: Siblings;
   readonly #forcing = new Forcing();
   readonly #state: CurrentState;
   #deps: LoopDeps & RunnerEvents;
@@ -89,6 +91,8 @@ export class MemberRunner {
   #hasRestarted = false;
   /** Undefined when the disk must be read, and while an incarnation has the data. */
   #inspection: Inspection | undefined;
+  /** The data of an incarnation whose member does not exist yet. */
+  #starting: Inspection["source"];
   #healing: Healing | undefined;
   /** The data cannot be a copy, because this process has created it or has run with it. */
   #isOriginal = false;
@@ -110,16 +114,16 @@ export class MemberRunner {
       this.#successorCheck = new SuccessorCheck(this.#deps, host.archive);
       this.#formerCluster = new FormerCluster(this.#deps, host.archive, this.#successorCheck);
     }
-    this.#siblings = new Siblings(this.#deps);
     this.#current = this.#prepare();
     this.#ownSource = new OwnSource(() => ({
       deps: this.#deps,
       member: this.member,
+      opened: this.#inspection?.source ?? this.#starting,
       awaitsRestore: this.#archived?.awaitsRestore,
       archivedRival: this.#formerCluster?.rival,
       successorCheck: this.#successorCheck,
     }));
-    answerSurveys(this.#deps, this.#ownSource, () => this.#endpoint, this.#siblings);
+    answerSurveys(this.#deps, this.#ownSource, () => this.#endpoint);
   }
 
   /** Resolves when the member serves clients, or has stopped before that. Rejects if its first incarnation cannot start. */
@@ -183,10 +187,9 @@ export class MemberRunner {
         if (dependsOnPeers(this.#diskSituation(finding)) && !signal.aborted) await openPorts?.();
         const situation = await this.#survey(finding);
         if (signal.aborted) break;
-        const action = decide(situation);
+        const action = decide({ ...situation, arriving: this.#healing?.unfinished });
         assertInvariants(action, situation);
-        this.#current.follow = undefined;
-        await this.#execute(this.#healing?.unfinished ?? action, situation);
+        await this.#execute(action, situation);
       }
     } catch (error) {
       if (!signal.aborted || error !== signal.reason) throw error;
@@ -203,13 +206,13 @@ export class MemberRunner {
   }
 
   #diskSituation(finding: Finding): DiskSituation {
-    const { forceOrder, follow, repairs } = this.#current;
+    const { forceOrder, repairs } = this.#current;
     const { config } = this.#deps;
     const { hasNewFlag: hasNewForceFlag, hasTried: hasTriedForce } = this.#forcing;
     // The operator has chosen this data, so it is not replaced if it is damaged.
     const isChosen = hasNewForceFlag && finding.kind !== "empty";
     const mayHeal = config.heal && repairs < MAX_REPAIRS && !isChosen;
-    return { config, finding, mayHeal, hasNewForceFlag, forceOrder, follow, hasTriedForce };
+    return { config, finding, mayHeal, hasNewForceFlag, forceOrder, hasTriedForce };
   }
 
   readonly #salvage = async (cause: string, newTimeline?: Timeline, needsNewIds = false): Promise<Inspection> => {
@@ -224,19 +227,43 @@ export class MemberRunner {
     const archivedEnd =
       finding.kind === "intact" ? this.#successorCheck?.endBeyond(finding.historyId, finding.lastIndex) : undefined;
     const known = { ...this.#diskSituation(finding), isHealing: this.#state.name === "healing", archivedEnd };
-    if (!dependsOnPeers(known) || (finding.kind === "intact" && this.#isOriginal)) {
-      return { ...known, survey: NO_SURVEY, join: undefined };
-    }
-    if (isFollowing(finding)) {
-      const survey = await this.#current.surveyor.survey(config, { finding });
-      return { ...known, survey, join: undefined, meeting: await this.#siblings.survey({ finding }) };
-    }
-    const [survey, join] = await Promise.all([
+    const isKnown = finding.kind === "intact" && this.#isOriginal && !finding.isUnborn;
+    if (!dependsOnPeers(known) || isKnown) return { ...known, survey: NO_SURVEY, join: undefined };
+    const [survey, join, met] = await Promise.all([
       this.#current.surveyor.survey(config, { ...this.#inspection, finding }, this.#endpoint?.heardOf),
-      this.#endpoint?.survey(finding),
+      isFollowing(finding) ? undefined : this.#endpoint?.survey(finding),
+      this.#meet(finding),
     ]);
-    const meeting = await this.#siblings.survey({ ...this.#inspection, finding });
-    return { ...known, survey, join, meeting, succession: this.#successorCheck?.finding };
+    const situation = { ...known, survey, join, meeting: met, succession: this.#successorCheck?.finding };
+    return { ...situation, formerCluster: await this.#formerCluster?.find(situation, this.#inspection?.data) };
+  }
+
+  /** Asks the peers what data they have. With --join, the cluster tells an empty member its place, and only a replica follows a failover. */
+  async #meet(finding: Finding): Promise<Meeting | undefined> {
+    const { config } = this.#deps;
+    const ownSource = this.#ownSource;
+    const isForRules = finding.kind === "intact" || finding.kind === (config.join ? "damaged" : "empty");
+    if (!isFollowing(finding) && (config.isDrill || !isForRules)) return undefined;
+    const own = {
+      kind: "empty" as const,
+      ...describeProcess(config),
+      ...this.#inspection?.source,
+      ...ownSource.following,
+    };
+    const stored = finding.members?.flatMap(({ peerURLs }) => peerURLs) ?? [];
+    const urls = (): string[] =>
+      isFollowing(finding)
+        ? [...this.#current.surveyor.urls]
+        : [...namedUrlsOf(own), ...stored, ...(this.#endpoint?.heardOf ?? []), ...ownSource.callers];
+    const { callers } = ownSource;
+    const peers = await sourcesAt(urls(), own, ASK_MS.intact, this.#deps);
+    // A peer that has asked meanwhile may have opened its port too late for that round, and must not begin beside this member.
+    const isMissed = (url: string): boolean =>
+      !callers.includes(url) && !peers.some((peer) => peer.urls?.includes(url));
+    return {
+      own,
+      peers: [...peers, ...(await sourcesAt(ownSource.callers.filter(isMissed), own, ASK_MS.intact, this.#deps))],
+    };
   }
 
   async #execute(action: Action, situation: Situation): Promise<void> {
@@ -245,8 +272,7 @@ export class MemberRunner {
     const { finding } = situation;
     if (archived && action.kind !== "readArchive" && action.kind !== "restore") archived.finding = "unknown";
     if (action.kind !== "fetch") await this.#healing?.disconnect();
-    const objection = await this.#formerCluster?.objectionTo(action, situation, this.#inspection?.data);
-    if (objection !== undefined) return await this.#wait("waiting", objection);
+    this.#ownSource.lacksMachines = action.kind === "wait" ? action.lacks : undefined;
     switch (action.kind) {
       case "open":
         // A crash may have come just before the last step of an adoption.
@@ -260,13 +286,14 @@ export class MemberRunner {
         return await this.#force(action.order);
       case "run":
         warnOfOtherClusters(situation, log);
+        if (action.begins !== undefined) await this.#begin(action.begins);
         return await this.#run(action, action.archivedEnd);
       case "retire":
         return await this.#run({ retire: action });
-      case "follow":
-        return await this.#follow(action);
-      case "giveWay":
-        return await this.#giveWay(action);
+      case "giveUpBirth":
+        return await this.#giveUpBirth(action.reason);
+      case "join":
+        return await this.#join(action);
       case "reopen":
         await this.#wait(this.#state.name === "removed" ? "removed" : "waiting", action.reason);
         return await this.#closeData();
@@ -346,47 +373,78 @@ export class MemberRunner {
   }
 
   async #force(order: ForceOrder | undefined): Promise<void> {
-    const data = await this.#forcing.step(this.#deps, must(this.#inspection?.data, "open data"), order, this.#endpoint);
+    const data = await this.#forcing.step(this.#deps, this.#data, order, this.#endpoint);
     if (data === undefined) return await this.#closeData();
     this.#inspection = inspectOpenData(this.#deps.config, data);
   }
 
-  async #follow({ successor, member }: Follow): Promise<void> {
-    await this.#closeData();
-    this.#endpoint?.forget();
-    this.#endpoint?.hear(member);
-    this.#current.surveyor.learn(this.#deps.config, [...member.urls, ...memberUrlsOf(member)]);
-    const advice =
-      "its data moves to removed-N. Keep that until you know that the new cluster lacks none of its writes";
-    this.#deps.log.warn({ "history-id": successor.id, advice }, "this replica follows the promoted cluster");
-    this.#inspection = await this.#salvage("it follows the promoted cluster", successor);
+  get #data(): MemberData {
+    return must(this.#inspection?.data, "open data");
   }
 
-  async #giveWay(action: GiveWay): Promise<void> {
-    await this.#siblings.giveWay(action);
+  async #begin({ replaces, needs }: NonNullable<(Action & { kind: "run" })["begins"]>): Promise<void> {
+    const { config, disk, log } = this.#deps;
+    const begun = (timeline: Timeline | undefined) =>
+      timeline?.birth && { ...timeline, birth: { ...timeline.birth, replaces, needs } };
+    const { history, candidate } = this.#data.timeline;
+    const timeline = { history: begun(history), candidate: begun(candidate) };
+    await writeOwnTimeline(disk, config, timeline);
+    this.#inspection = inspectOpenData(config, { ...this.#data, timeline });
+    const lost = replaces.filter(({ isLost }) => isLost).flatMap(({ urls }) => urls);
+    log.info({ "voters-to-wait-for": needs, "declared-lost": lost }, "the recovered data begins a new timeline");
+  }
+
+  async #giveUpBirth(reason: string): Promise<void> {
+    const { config, disk, log } = this.#deps;
+    await markSuperseded(disk, config, idToMark(this.#data.timeline), undefined);
+    this.#inspection = inspectOpenData(config, { ...this.#data, isSuperseded: true });
+    const advice = "the recovered data has never served. `quorate doctor` has the next step";
+    log.error({ reason, advice }, `${SUPERSEDED.message.replace("etcdserver: ", "")}; this member withdraws`);
+  }
+
+  async #join({ own, peer, isListed }: Join): Promise<void> {
+    const { config, disk, log } = this.#deps;
+    const [url = ""] = peer.urls ?? [];
+    const timeline = (await reportAt(url, this.#deps))?.history;
+    if (timeline === undefined || timeline.id !== peer.timeline?.id)
+      return await this.#wait("waiting", `${peer.name} has not told its timeline yet`);
     await this.#closeData();
-    this.#current.surveyor.learn(this.#deps.config, [action.url]);
-    this.#inspection = await this.#salvage("it gives way to a sibling", action.successor, true);
+    this.#configure({ advertisePeerUrls: own.urls ?? config.advertisePeerUrls });
+    this.#current = this.#prepare();
+    this.#endpoint?.forget();
+    this.#current.surveyor.learn(this.#deps.config, [url, ...(peer.members ?? []).flatMap(({ urls }) => urls)]);
+    const advice =
+      "any former data moves to removed-N. Keep that until you know that the cluster lacks none of its writes";
+    const what = isListed ? "this replica follows the promoted cluster" : "this member joins the recovered cluster";
+    log.warn({ "history-id": timeline.id, url, advice }, what);
+    if (config.join === undefined) {
+      await disk.makeDirectory(memberDirOf(config));
+      await setMark(disk, config, MARKS.joinsAsVoter);
+    }
+    this.#inspection = await this.#salvage(`it joins the cluster of ${peer.name}`, timeline, !isListed);
+    if (!isListed) this.#ownSource.following = { ...own, follows: timeline.id };
+    else this.#ownSource.following = { follows: timeline.id };
   }
 
   /** Returns when the incarnation has ended. Nothing refers to it then, so its state leaves the memory before the next is read. */
   async #run(options: RunOptions, archivedEnd?: ArchivedEnd): Promise<void> {
     const { incarnation, hasNewStore } = this.#current;
-    const data = { ...must(this.#inspection?.data, "open data"), archivedEnd };
+    const data = { ...this.#data, archivedEnd };
+    this.#starting = this.#inspection?.source;
     this.#inspection = undefined;
     this.#isOriginal = true;
     this.#endpoint?.forget();
     if (this.#state.name !== "joining") this.#setState("starting");
-    this.#siblings.starts(data);
-    const checks = { successorCheck: this.#successorCheck, siblings: this.#siblings };
+    const checks = { successorCheck: this.#successorCheck, ownSource: this.#ownSource };
     const restart = await incarnation.run(data, { ...options, hasNewStore, ...checks }, this.#endpoint?.channel);
+    this.#starting = undefined;
     if (restart === undefined || this.#stopping.signal.aborted) return;
     this.#deps.log.info({}, `restarting ${restart.why}`);
     this.#hasRestarted = true;
     if (restart.isOutdated) this.#isOriginal = false;
     if (this.#state.name !== "joining" || restart.finding) this.#setState(restart.finding ? "removed" : "opening");
     await incarnation.end(RESTART_GRACE_MS, true);
-    this.#current = this.#prepare(restart.forceOrder, restart.follow);
+    this.#current = this.#prepare(restart.forceOrder);
     this.#inspection = restart.finding && { finding: restart.finding };
     if (restart.finding?.kind === "removed" && restart.finding.wasRunning) this.#deps.onRemovedWithJoin?.();
   }
@@ -444,7 +502,7 @@ export class MemberRunner {
     this.#deps = { ...this.#deps, config: { ...this.#deps.config, ...changes } };
   }
 
-  #prepare(forceOrder?: ForceOrder, follow?: Follow | GiveWay): Attempt {
+  #prepare(forceOrder?: ForceOrder): Attempt {
     const deps = this.#deps;
     this.#forcing.reset();
     return {
@@ -452,7 +510,6 @@ export class MemberRunner {
       surveyor: new Surveyor(deps),
       waiting: new Waiting(deps),
       forceOrder,
-      follow,
       repairs: 0,
       hasNewStore: false,
     };
@@ -473,6 +530,7 @@ export class MemberRunner {
   async #closeHealing(): Promise<void> {
     const healing = this.#healing;
     this.#healing = undefined;
+    this.#ownSource.following = undefined;
     await healing?.close();
   }
 }

@@ -6,7 +6,7 @@ import { hexId } from "../../api/ids.ts";
 import type { Config } from "../config/config.ts";
 import { askMembers, assignedId, type Found, resolvedUrls } from "../datadir/start/join.ts";
 import type { MemberData } from "../datadir/start/member-data.ts";
-import { type Report, TIMELINE } from "../member/timeline/report.ts";
+import { TIMELINE, type TimelineReport } from "../member/timeline/report.ts";
 import { answerIn, outcomeOf } from "../peer/question.ts";
 import { mayExchange, UNNAMED } from "../peer/timeline-claim.ts";
 import type { LoopDeps } from "./host.ts";
@@ -25,8 +25,6 @@ export interface MemberList extends Found {
   readonly own?: MemberRecord | undefined;
   /** For an only voter: whether this peer lacks the end of its log. Undefined if the peer has not said. */
   readonly lacksLog?: boolean | undefined;
-  /** The peer has continued without this member, as a forced cluster. */
-  readonly hasForcedOut?: boolean;
 }
 
 export interface Survey {
@@ -76,7 +74,7 @@ export function storedUrls({ name: ownName }: Config, { ids, members = [] }: Ide
   return others.flatMap(({ peerURLs }) => peerURLs);
 }
 
-/** A replica that follows a promoted cluster asks only the members of that cluster. Each question to the lost site would time out. */
+/** A member that joins another timeline asks only the members of that one. Each question to a lost site would time out. */
 export const isFollowing = (finding: Finding): boolean => finding.kind === "damaged" && !!finding.isFollowing;
 
 /** Asks the members in the settings and in the data, and from then on also those that these have named. */
@@ -124,10 +122,8 @@ export class Surveyor {
           members.flatMap((each) => (each === own ? [] : each.peerURLs)),
         );
       if (data === undefined || finding.kind !== "intact" || found.clusterId !== data.clusterId) return list;
-      if (found.claim === finding.historyId)
-        return finding.isOnlyVoter ? { ...list, lacksLog: await lacksLog(url, data, deps) } : list;
-      const report = found.claim ? await reportAt(url, deps, Buffer.from(`${data.memberId} 0`)) : undefined;
-      return { ...list, hasForcedOut: report?.history?.origin === "forced" && report.standing === "removed" };
+      const comparesLogs = found.claim === finding.historyId && finding.isOnlyVoter;
+      return comparesLogs ? { ...list, lacksLog: await lacksLog(url, data, deps) } : list;
     };
     const answers = await Promise.all([...this.urls].map(ask));
     const lists = answers.filter((answer) => typeof answer !== "string");
@@ -154,7 +150,7 @@ export class Surveyor {
   }
 }
 
-export function reportAt(url: string, { askPeer }: LoopDeps, question?: Buffer): Promise<Report | undefined> {
+export function reportAt(url: string, { askPeer }: LoopDeps, question?: Buffer): Promise<TimelineReport | undefined> {
   return outcomeOf(TIMELINE, askPeer(url, TIMELINE.path, ASK_MS.other, question)).then(answerIn);
 }
 

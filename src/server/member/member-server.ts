@@ -57,8 +57,8 @@ export class RoleListeners implements Part {
   }
 }
 
-/** Connects the interface of the services with the parts of the member. `onHeader` is called for each response that has no entry in the log. */
-export function createServer(parts: MemberParts, onHeader?: () => void): Server {
+/** Connects the interface of the services with the parts of the member. */
+export function createServer(parts: MemberParts): Server {
   const { replicator, access, watches, leases, upkeep, cluster, roles } = parts;
   const { config, env, log, machine, backend, reads } = replicator;
   const writes = new ClientWrites(env, log, replicator, access, upkeep);
@@ -78,10 +78,7 @@ export function createServer(parts: MemberParts, onHeader?: () => void): Server 
     access,
     audit: parts.audit,
     versions,
-    header: (revision) => {
-      onHeader?.();
-      return writes.header(revision);
-    },
+    header: (revision) => writes.header(revision),
     submit: writes.submit,
     propose,
     values: (versions) => mvccValues(backend, versions),

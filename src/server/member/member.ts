@@ -64,13 +64,8 @@ import { Watches } from "./watches.ts";
  */
 const AFTER_HANDOVER_MS = 100;
 
-type Autopilot = Part & { readonly ready: Promise<void> };
-
-export interface SiblingWatch extends Part {
-  readonly ready: Promise<void>;
-  /** Called for each response that shows a revision. */
-  readonly noteClient: () => void;
-}
+/** The member is ready only when such a part is. */
+type Gate = Part & { readonly ready: Promise<void> };
 
 export interface MemberDeps extends ReplicatorDeps, RestartDeps {
   /** The clock of leases, simple tokens and automatic compaction, which tests move forward. The default is `env`. */
@@ -99,16 +94,10 @@ export interface MemberDeps extends ReplicatorDeps, RestartDeps {
   /** The alarm CORRUPT was raised for this member or for all members. */
   readonly onCorrupt?: (() => void) | undefined;
   readonly onDamagedLog?: ScrubberDeps["onDamagedLog"];
-  /** For --join (src/server/lifecycle/joining/autopilot.ts). The member is ready only when this part is. */
-  readonly createAutopilot?: (replicator: Replicator, cluster: ClusterKeeper) => Autopilot;
-  /** For a recovered cluster (src/server/lifecycle/split-brain/siblings.ts). The member is ready only when this part is. */
-  readonly watchSiblings?: (
-    replicator: Replicator,
-    cluster: ClusterKeeper,
-    after: Promise<void>,
-  ) => SiblingWatch | undefined;
-  /** The member is ready only when this part is. */
-  readonly checkRivals?: (replicator: Replicator, cluster: ClusterKeeper) => { readonly ready: Promise<void> };
+  /** For --join (src/server/lifecycle/joining/autopilot.ts). */
+  readonly createAutopilot?: (replicator: Replicator, cluster: ClusterKeeper) => Gate;
+  /** See src/server/lifecycle/recovery-poll.ts. */
+  readonly createRecoveryPoll?: (replicator: Replicator, cluster: ClusterKeeper) => Gate;
 }
 
 export interface Member {
@@ -124,8 +113,8 @@ export interface Member {
   /** If this member leads, revokes the leases that have expired. Resolves when that is done. */
   expireLeases(): Promise<void>;
   readonly withdraw: Replicator["withdraw"];
-  /** What this member has, for a survey. */
-  describe(): Source;
+  /** What this member has, for a survey. See `describeData` for the `callers`. */
+  describe(callers?: readonly string[]): Source;
   /** Resolves when the other members can take over the clients of this member, or after a time limit. */
   readonly awaitReconnections: Reconnections["wait"];
   /**
@@ -188,7 +177,8 @@ function createParts(
   });
   const watches = new Watches({ env, scope: replicator.scope, mvcc: machine.mvcc, limits: limitsOfWatches, onFatal });
   const peers = new KnownPeers(replicator);
-  const leases = new LeaseKeeper(replicator, clock, (): boolean => cluster.readiness.whyNotReady !== undefined);
+  const takesNoRenewals = (): boolean => cluster.readiness.whyNotReady !== undefined || timeline.isUnborn;
+  const leases = new LeaseKeeper(replicator, clock, takesNoRenewals);
   const upkeep: Upkeep = new Upkeep(replicator, {
     clock,
     heapBytes,
@@ -227,7 +217,7 @@ function createParts(
           isCorrupt,
           stopIfOutdated: deps.stopIfOutdated,
           timeline: () => known.timeline,
-          ready: cluster.ready,
+          ready: cluster.born,
         })
       : undefined;
   const parts = {
@@ -264,12 +254,10 @@ function createParts(
   return parts;
 }
 
-function run(parts: MemberParts, autopilot: Autopilot | undefined, deps: MemberDeps): Member {
+function run(parts: MemberParts, autopilot: Gate | undefined, deps: MemberDeps): Member {
   const { entryDeaths, disk, onFatal } = deps;
   const { replicator, access, watches, leases, upkeep, cluster, roles } = parts;
-  const rivals = deps.checkRivals?.(replicator, cluster);
-  const { ready: hasNoRival } = rivals ?? cluster;
-  const siblings = deps.watchSiblings?.(replicator, cluster, hasNoRival);
+  const poll = deps.createRecoveryPoll?.(replicator, cluster);
   replicator.run([
     access,
     watches,
@@ -290,11 +278,11 @@ function run(parts: MemberParts, autopilot: Autopilot | undefined, deps: MemberD
     ...(parts.audit ? [parts.audit] : []),
     ...(parts.archiver ? [parts.archiver] : []),
     ...(autopilot ? [autopilot] : []),
-    ...(siblings ? [siblings] : []),
+    ...(poll ? [poll] : []),
     ...(entryDeaths ? [entryDeaths] : []),
   ]);
   const { ready: isListed } = autopilot ?? cluster;
-  const isMember = Promise.all([isListed, hasNoRival, siblings?.ready]).then(() => undefined);
+  const isMember = Promise.all([isListed, poll?.ready, cluster.born]).then(() => undefined);
   const { archiver } = parts;
   const joined = archiver ? isMember.then(() => archiver.checked) : isMember;
   const checkOwnStore = () => upkeep.corruptionCheck.checkOwnStore();
@@ -305,12 +293,16 @@ function run(parts: MemberParts, autopilot: Autopilot | undefined, deps: MemberD
       cluster.readiness.ready();
       cluster.priorities.ready();
       logMissingProtections(replicator);
-      promoteIfMarked(replicator, cluster, disk).catch(onFatal);
     },
     () => undefined,
   );
+  // The birth of the timeline may wait for this promotion.
+  cluster.ready.then(
+    () => promoteIfMarked(replicator, cluster, disk).catch(onFatal),
+    () => undefined,
+  );
   return {
-    server: createServer(parts, siblings?.noteClient),
+    server: createServer(parts),
     ready,
     propose: (command) => replicator.propose(command),
     campaign: () => replicator.enqueue({ kind: "campaign" }),
@@ -325,8 +317,8 @@ function run(parts: MemberParts, autopilot: Autopilot | undefined, deps: MemberD
       if (!replicator.isLeader) await replicator.scope.sleep(AFTER_HANDOVER_MS);
     },
     withdraw: (reason, refusal) => replicator.withdraw(reason, refusal),
-    describe: () => ({
-      ...sourceOfRunning(replicator, cluster.timeline.summary.history),
+    describe: (callers) => ({
+      ...sourceOfRunning(replicator, cluster.timeline.record, callers),
       archivedRival: archiver?.localRival,
     }),
     stop: () => replicator.stop(),

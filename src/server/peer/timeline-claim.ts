@@ -31,11 +31,8 @@ export const TIMELINE_PATH = "/quorate/history";
 export const JOIN_PATH = "/quorate/join";
 /** Every process tells here what data it has (src/server/recovery/source.ts). */
 export const SOURCE_PATH = "/quorate/source";
-/** A member of a recovered cluster tells here how far it has come (src/server/recovery/standing.ts). */
-export const RECOVERY_PATH = "/quorate/recovery";
 /** The process answers at these paths, whether or not its member runs. */
-export const isProcessPath = (path: string | undefined): boolean =>
-  path === JOIN_PATH || path === SOURCE_PATH || path === RECOVERY_PATH;
+export const isProcessPath = (path: string | undefined): boolean => path === JOIN_PATH || path === SOURCE_PATH;
 export const TIMELINE_MISMATCH = "history mismatch";
 
 /** These requests change nothing, and return no data of clients. */

@@ -1,14 +1,7 @@
 /** Turns the plan into the operator's next step. Pure. */
-import {
-  type Continuation,
-  type Holder,
-  isRecovered,
-  isSameTimeline,
-  planRecovery,
-  type Quorum,
-  type Serving,
-} from "./plan.ts";
-import { labelOfListed, type Source, sourceText } from "./source.ts";
+import { type Awaiting, type Continuation, type Holder, isRecovered, planRecovery, type Serving } from "./plan.ts";
+import { isUnborn } from "./rules.ts";
+import { isSameTimeline, labelOfListed, type Source, sourceText } from "./source.ts";
 
 /** Three things to do, in this order. A machine is the name of a member, or its endpoint if the name is unknown. */
 export interface Step {
@@ -66,13 +59,11 @@ function plannedStep(processes: readonly Source[], silentMachines: readonly stri
       return startOf(
         plan.silent.flatMap(({ name }) => (processes.some((each) => each.name === name) ? [] : name || [])),
       );
-    const healing = healingOf(plan.leftOut, plan.cluster);
+    const healing = healingOf(plan, processes);
     if (healing !== undefined) return healing;
   } else if (sources.some(({ kind }) => kind === "busy" || kind === "unknown")) return undefined;
-  else if (plan.kind === "quorum") {
-    const election = electionOf(plan, processes);
-    if (election !== undefined || processes.some(({ isHealCommand }) => isHealCommand)) return election;
-  }
+  else if (plan.kind === "birth") return birthOf(plan, processes, silentMachines);
+  else if (plan.kind === "quorum" && processes.some(({ isHealCommand }) => isHealCommand)) return undefined;
 
   const isAnswering = (name: string): boolean => sources.some((source) => source.name === name);
   const listed = plan.silent.map(labelOfListed).filter((name) => !isAnswering(name));
@@ -83,7 +74,7 @@ function plannedStep(processes: readonly Source[], silentMachines: readonly stri
   const recovery =
     plan.kind === "continue" ? continuationOf(plan, sources) : plan.kind === "no data" ? restoreOf(sources) : undefined;
   const [only] = sources.length === 0 && silent.length === 1 ? silent : [];
-  const start = startOf(silent, only ? restoreOfOnly(only) : recovery);
+  const start = startOf(silent, only ? restoreOfOnly(only) : recovery && withWord(recovery));
   if (start === undefined) return recovery;
   const isLeftOut = plan.kind === "serving" && isRecovered(plan.cluster) && plan.silent.length === 0;
   return isLeftOut ? { ...start, text: LEFT_OUT } : start;
@@ -93,6 +84,13 @@ function startOf(start: readonly string[], ifLost?: NextStep): NextStep | undefi
   if (start.length === 0) return undefined;
   const text = "First start the members that do not answer. If they run already, repair the network to them.";
   return { step: { stop: [], start: start.toSorted() }, text, otherwise: IF_IT_EXITS, ifLost };
+}
+
+/** The members that do not answer are lost, so a restored member must not wait for them. */
+function withWord(next: NextStep): NextStep {
+  const { run } = next.step;
+  if (run?.command !== "restore") return next;
+  return { ...next, step: { ...next.step, run: { ...run, flags: [...(run.flags ?? []), "--confirm-lost"] } } };
 }
 
 export const healStep = (name: string, stop: readonly string[] = [name], flags?: readonly string[]): Step => ({
@@ -128,7 +126,9 @@ function isAddingMember({ cluster, leftOut }: Serving, processes: readonly Sourc
     !leftOut.includes(source) &&
     !cluster.members?.some(({ id }) => id === source.memberId);
   const hasRival = leftOut.some(({ hasLeader }) => hasLeader);
-  return processes.some((source) => isLearner(source) || (source.isHealCommand && !hasRival));
+  return processes.some(
+    (source) => isLearner(source) || source.follows !== undefined || (source.isHealCommand && !hasRival),
+  );
 }
 
 /** The cluster that serves would hand out revisions again that clients have seen at `ahead`. */
@@ -146,41 +146,62 @@ function returnTo(ahead: Holder, cluster: Source, processes: readonly Source[]):
   };
 }
 
-function healingOf(leftOut: readonly Source[], cluster: Source): NextStep | undefined {
+function healingOf({ leftOut, cluster }: Serving, processes: readonly Source[]): NextStep | undefined {
   // A member whose files were deleted must not stop before the operator knows that the others have its data.
   const candidates = leftOut.filter(({ hasLostFiles }) => !hasLostFiles);
   const rivals = candidates.filter(({ hasLeader }) => hasLeader);
   const source = candidates.find(({ isHealCommand }) => isHealCommand) ?? rivals[0] ?? candidates[0];
   if (source === undefined) return undefined;
   const { name } = source;
-  const isLater = (source.extent?.revision ?? 0) > (cluster.extent?.revision ?? 0);
+  const isRival = source.extent !== undefined && !isSameTimeline(source, cluster);
+  const loss = isRival ? ` That gives up the writes that only ${name} has.` : "";
   const login = cluster.hasAuth && !source.joins ? " It also needs root's --user or certificate." : "";
-  const choice = { text: `To keep the data of ${name} instead, stop all members.`, step: restoreStep(name, []) };
+  const isLater = (source.extent?.revision ?? 0) > (cluster.extent?.revision ?? 0);
+  const choice = {
+    text: `To keep the data of ${name} instead, restore it. That gives up the writes that only the cluster of ${cluster.name} has.`,
+    step: restoreStep(name, [...new Set(processes.map((each) => each.name))]),
+  };
   return {
     step: healStep(name, [...new Set([source, ...rivals].map((each) => each.name))]),
     text:
       `${sourceText(source)}, and does not return by itself to the cluster that serves, where ${sourceText(cluster)}. ` +
-      `Heal ${name}. The command keeps the former data, and asks before it gives up any writes.${login}`,
-    otherwise: isLater ? choice : undefined,
+      `Heal ${name}.${loss} The command keeps the former data, and asks before it gives up any writes.${login}`,
+    otherwise: isRival || isLater ? choice : undefined,
   };
 }
 
-/** A voter that has met a later timeline during its start begins no election until it restarts. */
-function electionOf({ source, voters }: Quorum, processes: readonly Source[]): NextStep | undefined {
-  const rivals = processes.filter((each) => each.kind === "running" && !isSameTimeline(each, source));
-  const [rival] = rivals;
-  if (rival === undefined) return undefined;
-  const restart = voters.map(({ name }) => name);
-  const stop = [...rivals.map(({ name }) => name), ...restart];
+/** Returns undefined if enough machines have offered themselves. */
+function birthOf({ source, silent }: Awaiting, processes: readonly Source[], silentMachines: readonly string[]) {
+  const { name, lacksMachines: lacks, birth } = source;
+  if (!lacks) return undefined;
+  const isOutside = (each: Source) =>
+    !isUnborn(each) || (each.birth?.stage === "gathering" && (each.isSuperseded || !isSameTimeline(each, source)));
+  const isReplaced = (each: Source) => birth?.replaces.some((voter) => [each.name, ""].includes(voter.name));
+  const holder = processes.find((each) => each.extent && isOutside(each) && !each.isHealCommand && isReplaced(each));
+  const absent = silent.some((voter) => voter.name === "") ? silentMachines : silent.map(labelOfListed);
+  const machine = holder?.name ?? absent[0];
+  const alone: NextStep = {
+    step: restoreStep(name, [name], ["--confirm-lost"]),
+    text: `If the other voters are lost for good, make sure that they never start with their data, and let ${name} continue alone.`,
+  };
+  if (machine === undefined) return undefined;
+  const loss = holder
+    ? `${sourceText(holder)}. Healing gives up the writes that only ${machine} has.`
+    : `Healing gives up any data on ${machine}.`;
+  const former = holder
+    ? {
+        text: `To keep the data of ${machine} instead, stop ${name}, and run the doctor again. That gives up the writes that only ${name} has.`,
+      }
+    : {
+        text: `To keep the former cluster instead, start a majority of its members. That gives up the writes that only ${name} has.`,
+      };
   return {
-    step: { stop, run: { machine: rival.name, command: "heal" }, start: [...restart, rival.name] },
+    step: healStep(machine, holder ? [machine] : []),
     text:
-      `${sourceText(source)}, and its timeline has a majority. But ${sourceText(rival)} on another timeline, which keeps that ` +
-      `majority from electing a leader. Heal ${rival.name}. The command waits for the majority, so start ${restart.join(", ")} while it runs.`,
-    otherwise: {
-      text: `To keep the timeline of ${rival.name} instead, give up the data of each other member.`,
-      step: healStep(source.name, [source.name], ["--discard-own-data"]),
-    },
+      `${sourceText(source)}, and serves when ${lacks} more of the former voters ${lacks === 1 ? "has" : "have"} joined it. ` +
+      `Heal ${machine}, or run the same restore there. ${loss} The command keeps the former data, and asks first.`,
+    otherwise: former,
+    ifLost: holder ? undefined : alone,
   };
 }
 
@@ -191,7 +212,7 @@ function continuationOf(plan: Continuation, sources: readonly Source[]): NextSte
   // They would take writes beside the new cluster.
   const others = rivals.filter(({ kind }) => kind === "running").map((rival) => rival.name);
   const bootstrapped = rivals.filter(({ hasLeader }) => hasLeader).map((rival) => rival.name);
-  const mistake = `Another cluster has begun on ${bootstrapped.join(", ")}, from empty disks or older data.`;
+  const mistake = `Another cluster has begun on ${bootstrapped.join(", ")}, from empty disks. This step gives up its writes.`;
   const choice: Instruction = isArchive
     ? {
         text: "If you wanted that cluster, give up the archived writes.",
@@ -201,6 +222,8 @@ function continuationOf(plan: Continuation, sources: readonly Source[]): NextSte
         text: `If you wanted that cluster, give up the data of ${name}.`,
         step: healStep(name, [name], ["--discard-own-data"]),
       };
+  const rival = rivals.find(({ kind }) => kind !== "archive");
+  const cause = bootstrapped.length > 0 ? `${mistake} ` : isArchive && member.extent ? `${CLONE_WARNING} ` : "";
   const own = command === "restore" ? [name] : [];
   const flags = command === "force-new-cluster" ? votersFlagOf(member, sources) : undefined;
   return {
@@ -210,11 +233,25 @@ function continuationOf(plan: Continuation, sources: readonly Source[]): NextSte
       start: own,
     },
     text:
-      `${bootstrapped.length > 0 ? `${mistake} ` : ""}The cluster must continue from one member, and ${isArchive ? "the archive" : name} has the best data: ` +
+      `${cause}The cluster must continue from one member, and ${isArchive ? "the archive" : name} has the best data: ` +
       `${sources.map(sourceText).join("; ")}. The command also looks at the archive, shows its plan, and names each loss. Then run the doctor again.`,
-    otherwise: bootstrapped.length > 0 ? choice : isArchive && member.extent ? olderStateOf(name) : undefined,
+    otherwise:
+      bootstrapped.length > 0
+        ? choice
+        : isArchive && member.extent
+          ? olderStateOf(name)
+          : rival && otherSideOf(rival, name),
   };
 }
+
+const CLONE_WARNING =
+  "The archive has writes that no member has. Either the disks were rolled back, or a clone of them has used this archive. " +
+  "After a clone, take the other way below.";
+
+const otherSideOf = ({ name }: Source, chosen: string): Instruction => ({
+  text: `That gives up the writes that only ${name} has. To keep those instead, stop all members, and restore ${name}. That gives up the writes that only ${chosen} has.`,
+  step: restoreStep(name, [name]),
+});
 
 const olderStateOf = (name: string): Instruction => ({
   text: "If you want the older state on the disks, give up the writes that only the archive has.",

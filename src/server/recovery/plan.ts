@@ -1,9 +1,18 @@
 /** Chooses the source from which a cluster continues. Pure. The commands, the doctor and the advice in the log all use it. */
+
 import { majority } from "../../../raft/quorum.ts";
 import type { Loss } from "../../platform/loss.ts";
 import { quoted } from "../datadir/etcd/etcd-refusal.ts";
-import { LEAST_RAISE } from "../datadir/timeline/raised-revision.ts";
-import { type Extent, highestRevisionIn, type ListedMember, labelOfListed, type Source, sourceText } from "./source.ts";
+import { hasWord, isUnborn, serves } from "./rules.ts";
+import {
+  type Extent,
+  highestRevisionIn,
+  isSameTimeline,
+  type ListedMember,
+  labelOfListed,
+  type Source,
+  sourceText,
+} from "./source.ts";
 
 export type Holder = Source & { readonly extent: Extent };
 
@@ -36,7 +45,7 @@ export interface Serving extends Surveyed {
   readonly cluster: Source;
   /** These do not return to that cluster by themselves. */
   readonly leftOut: readonly Source[];
-  /** The best of `leftOut`, if clients have seen a higher revision there than the cluster has. */
+  /** The best of `leftOut`, if it has another branch of the same timeline, with a higher revision. */
   readonly ahead: Holder | undefined;
 }
 
@@ -47,10 +56,16 @@ export interface Quorum extends Surveyed {
   readonly voters: readonly Source[];
 }
 
-export type Plan = Serving | Quorum | (Surveyed & { readonly kind: "no data" }) | Continuation;
+/** No cluster serves, and recovered data waits for a majority of the voters that it replaces. */
+export interface Awaiting extends Surveyed {
+  readonly kind: "birth";
+  readonly source: Holder;
+}
+
+export type RecoveryPlan = Serving | Quorum | Awaiting | (Surveyed & { readonly kind: "no data" }) | Continuation;
 
 /** Among equal sources, the plan takes one of the `preferred` names. */
-export function planRecovery(sources: readonly Source[], preferred: readonly string[] = []): Plan {
+export function planRecovery(sources: readonly Source[], preferred: readonly string[] = []): RecoveryPlan {
   const processes = sources.filter(({ kind }) => kind !== "archive");
   const holders = sources.filter(isHolder);
   // A stale member does not speak for its timeline.
@@ -58,27 +73,38 @@ export function planRecovery(sources: readonly Source[], preferred: readonly str
     holders.some(
       (other) => isMember(other) && other.timeline?.id === timeline?.id && other.extent.revision > extent.revision,
     );
-  const strays = holders.filter((holder) => !isBehind(holder) && holders.some((other) => isStrayBeside(holder, other)));
+  const strays = holders.filter(
+    (holder) => !isBehind(holder) && holders.some((other) => isBootstrapBeside(holder, other)),
+  );
   const isStray = ({ timeline }: Source): boolean => strays.some((stray) => stray.timeline?.id === timeline?.id);
-  const led = processes.filter((source) => source.hasLeader && !isStray(source));
-  const isInUse = (source: Source): boolean => !led.some((other) => isUnusedFileBeside(source, other));
-  const cluster = largest(withoutReplaced(led.filter(isInUse)));
+  const led = processes.filter((source) => serves(source) && !isStray(source));
+  const [cluster] = led.filter((source) => !led.some((other) => hasWord(other, source))).sort(byVoters(led));
   if (cluster !== undefined) {
     const leftOut = processes.filter((source) => isLeftOut(source, cluster));
     const [ahead] = leftOut
       .filter(isHolder)
-      .filter((holder) => isInUse(holder) && isAheadOf(holder, cluster))
+      .filter((holder) => isLaterBranch(holder, cluster))
       .sort(byRevision);
     return { kind: "serving", cluster, leftOut, ahead, silent: silentIn(cluster.members, processes) };
   }
 
-  const usable = holders.filter((holder) => !holder.hasLostFiles && !isStray(holder));
+  // No birth will come if the recovered data waits for an earlier recovery, which has lost its quorum.
+  const unborn = holders.some(({ lacksMachines }) => lacksMachines === 0) ? [] : holders.filter(awaitsBirth);
+  const [recovered] = unborn.sort(
+    (a, b) => Number(b.lacksMachines !== undefined) - Number(a.lacksMachines !== undefined),
+  );
+  const usable = holders.filter((holder) => !holder.hasLostFiles && !isStray(holder) && !unborn.includes(holder));
   const family = sourcesOfNewestTimeline(usable);
   const source = bestOf(family, preferred);
   const bestMember = bestOf(family.filter(isMember), preferred);
   const members = bestMember?.members ?? [...family, ...processes].find((each) => each.members)?.members;
   const silent = silentIn(members, processes);
-  if (source === undefined) return { kind: "no data", silent };
+  const birth = recovered && {
+    kind: "birth" as const,
+    source: recovered,
+    silent: silentIn(replacedBy(recovered), processes),
+  };
+  if (source === undefined) return birth ?? { kind: "no data", silent };
 
   const voterIds = members?.filter(({ isVoter }) => isVoter).map(({ id }) => id) ?? [];
   const isRunningVoter = ({ kind, memberId = "" }: Source) => kind === "running" && voterIds.includes(memberId);
@@ -87,6 +113,7 @@ export function planRecovery(sources: readonly Source[], preferred: readonly str
   // No voter has the last archived entries, so none of them starts an election.
   const isRolledBack = hasMajority && voters.every(({ isBehindArchive }) => isBehindArchive);
   if (hasMajority && !isRolledBack) return { kind: "quorum", source: bestMember ?? source, voters, silent };
+  if (birth !== undefined) return birth;
 
   const related = (holder: Holder): boolean => holder === source || isSameTimeline(holder, source);
   const isBranch = (holder: Holder): boolean => holder !== source && !isMember(holder) && !isMember(source);
@@ -146,91 +173,63 @@ const byRevision = (a: Source, b: Source): number => (b.extent?.revision ?? 0) -
 export const isRecovered = ({ timeline }: Source): boolean =>
   timeline?.origin === "restored" || timeline?.origin === "forced";
 
-const hasWrites = ({ extent, timeline }: Holder): boolean => extent.revision > (timeline?.firstRevision ?? Infinity);
-
-/** Whether clients have written to `source` since its recovery, so that the plan continues from it instead of the other `cluster`. */
-export function isUsedRecoveryAheadOf(source: Source, cluster: Source): boolean {
-  if (!isHolder(source) || !isHolder(cluster) || isSameTimeline(source, cluster)) return false;
-  return hasWrites(source) && isAheadOf(source, cluster);
+/** Data that has begun and has lost its leader needs another recovery, like any other data. */
+function awaitsBirth(source: Source): boolean {
+  const { birth, hasLeader, isSuperseded, isHealCommand, follows } = source;
+  if (!isUnborn(source) || isSuperseded || isHealCommand) return false;
+  return birth?.stage === "waiting" || hasLeader === true || follows !== undefined;
 }
 
-/** The revisions of a foreign cluster mean nothing here. Only a branch counts, another recovery, or one that has taken writes. */
-function isAheadOf(holder: Holder, cluster: Source): boolean {
-  const isRelated =
-    isSameTimeline(holder, cluster) || (isRecovered(holder) && (isRecovered(cluster) || hasWrites(holder)));
+const replacedBy = ({ birth }: Source): ListedMember[] =>
+  birth?.replaces.map(({ name, urls }) => ({ name, urls, id: "", isVoter: true })) ?? [];
+
+/** Sorts the side with more of these members first. Of two equal sides, a successor comes first, and then the higher revision. */
+function byVoters(sources: readonly Source[]) {
+  const isVoter = ({ members, name }: Source) => !members?.some((member) => member.name === name && !member.isVoter);
+  const sizeOf = (source: Source): number =>
+    sources.filter((other) => isMember(other) && isVoter(other) && isSameTimeline(source, other)).length;
+  return (a: Source, b: Source): number =>
+    sizeOf(b) - sizeOf(a) || Number(hasReplaced(b, a)) - Number(hasReplaced(a, b)) || byRevision(a, b);
+}
+
+function isLaterBranch(holder: Holder, cluster: Source): boolean {
   const isUsable = holder.extent.lacks.length === 0 && !holder.hasLostFiles && !holder.isSuperseded;
-  return isRelated && isUsable && byRevision(holder, cluster) < 0 && !hasReplaced(cluster, holder);
-}
-
-/** Whether `source` was restored alone from a snapshot file, and has taken no write, while the cluster of `other` still lists it. */
-function isUnusedFileBeside(source: Source, other: Source): boolean {
-  const { name, timeline, extent, members } = source;
-  if (timeline?.origin !== "restored" || timeline.parent !== undefined || members?.length !== 1) return false;
-  if (extent === undefined || extent.revision !== timeline.firstRevision || isSameTimeline(source, other)) return false;
-  return other.members?.some((member) => member.name === name) === true;
-}
-
-/** An unknown id fits any other. */
-export function isSameTimeline(one: Source, other: Source): boolean {
-  const agree = (a: string | undefined, b: string | undefined): boolean =>
-    a === undefined || b === undefined || a === b;
-  return agree(one.clusterId, other.clusterId) && agree(one.timeline?.id, other.timeline?.id);
+  return isSameTimeline(holder, cluster) && isUsable && byRevision(holder, cluster) < 0;
 }
 
 /**
- * Whether `source` is of a cluster that has begun beside the data of `other`, and lacks writes that clients have seen there. Empty
- * members have bootstrapped it, or a member with older data was forced without a raise of its revision. It may have a leader, but must
- * not replace that data. A restored cluster is the operator's choice, and so is one whose revision was raised.
+ * Whether empty members have bootstrapped the cluster of `source` beside the older data of `other`. That cluster may have a leader, but
+ * the first advice must not give up the older data for it.
  */
-export function isStrayBeside(source: Source, other: Source): boolean {
+export function isBootstrapBeside(source: Source, other: Source): boolean {
   const { timeline, extent, name } = source;
-  if (timeline === undefined || extent === undefined || isSameTimeline(source, other) || other.isSuperseded)
+  if (timeline?.origin !== "founded" || extent === undefined || other.extent === undefined) return false;
+  if (isSameTimeline(source, other) || [other.timeline?.parent, other.birth?.source].includes(timeline.id))
     return false;
-  if (timeline.supersedes !== undefined) return false;
-  const isUnraised = timeline.origin === "founded" || (timeline.origin === "forced" && extent.revision < LEAST_RAISE);
-  if (!isUnraised || other.extent === undefined) return false;
+  // Until the replaced voters have joined, recovered data stands for them, with the revision from before its raise.
+  const standsIn = isUnborn(other) || replacedBy(other).length > (other.members?.length ?? 0);
   // The unapplied entries of a running member are not known to be committed.
-  const isLower = other.extent.revision + (other.kind === "running" ? 0 : other.extent.unapplied) <= extent.revision;
-  // The revisions of a foreign cluster cannot be compared with those of the cluster in its settings.
-  const isForeign = source.missesMembers === true && isMember(other) && source.clusterId !== other.clusterId;
-  if (isLower && !isForeign) return false;
-  if (!isMember(other)) return other.hasOwnPeerUrls === true && other.timeline?.parent !== timeline.id;
-  const { since, parent } = other.timeline ?? {};
-  // A recovery from that data has continued with one member, and later than the stray cluster began.
-  if (parent !== undefined && other.extent.revision >= LEAST_RAISE) return parent !== timeline.id;
-  if (timeline.parent !== undefined && timeline.parent === other.timeline?.id) return true;
-  const isOlder = since !== undefined && timeline.since !== undefined && since <= timeline.since;
-  return isOlder && other.members?.some((member) => member.name === name) !== false;
+  const end = other.extent.revision + (other.kind === "running" ? 0 : other.extent.unapplied);
+  const isHigher = (standsIn ? (other.birth?.formerRevision ?? end) : end) > extent.revision;
+  if (!isMember(other)) return isHigher && other.hasOwnPeerUrls === true;
+  const members = standsIn ? replacedBy(other) : other.members;
+  if (members === undefined || source.members === undefined) return isHigher;
+  const votersIn = (list: readonly ListedMember[]): number => list.filter(({ isVoter }) => isVoter).length;
+  const lead = votersIn(members) - votersIn(source.members);
+  const isInPlace = source.missesMembers || members.some((member) => [name, ""].includes(member.name));
+  return isInPlace && (lead > 0 || (lead === 0 && isHigher));
 }
 
-/** Whether an operator has recovered the cluster of `former` as that of `source`. Clients may have seen the later one. */
-function hasReplaced(source: Source, former: Source): boolean {
-  const [own, other] = [source.timeline, former.timeline];
-  if (own === undefined || other === undefined || own.id === other.id) return false;
-  if (own.supersedes?.includes(other.id) || source.replaced?.includes(other.id)) return true;
-  // Beside a cluster that serves, a copy with a lower revision would take revisions back from its clients.
-  if (former.hasLeader && (source.extent?.revision ?? 0) < (former.extent?.revision ?? 0)) return false;
-  if (own.parent === other.id) return true;
-  // A snapshot file does not name its timeline.
-  const isLater = own.since !== undefined && other.since !== undefined && own.since > other.since;
-  return own.origin === "restored" && isLater && former.members?.some(({ name }) => name === source.name) === true;
-}
-
-function withoutReplaced<T extends Source>(sources: readonly T[]): readonly T[] {
-  const left = sources.filter((former) => !sources.some((source) => hasReplaced(source, former)));
-  // Wrong clocks can make two timelines replace each other.
-  return left.length > 0 ? left : sources;
-}
-
-/** Returns a member of the cluster that has most of these members. Between two recovered clusters, the higher revision wins. */
-function largest(led: readonly Source[]): Source | undefined {
-  const sizeOf = (source: Source): number => led.filter((other) => isSameTimeline(source, other)).length;
-  const [first] = led.toSorted((a, b) => sizeOf(b) - sizeOf(a) || byRevision(a, b));
-  return first && isRecovered(first) ? led.filter(isRecovered).sort(byRevision)[0] : first;
+/** Whether an operator has recovered the timeline of `former` as that of `source`. */
+function hasReplaced({ timeline, replaced }: Source, former: Source): boolean {
+  const id = former.timeline?.id;
+  return id !== undefined && [timeline?.parent, ...(timeline?.supersedes ?? []), ...(replaced ?? [])].includes(id);
 }
 
 function isLeftOut(source: Source, cluster: Source): boolean {
-  if (source.kind === "busy" || source.kind === "unknown") return false;
+  if (source.kind === "busy" || source.kind === "unknown" || source.follows !== undefined) return false;
+  // Recovered data joins by itself, unless it has yielded.
+  if (isUnborn(source) && !source.isHealCommand) return source.isSuperseded === true;
   if (source.kind === "withdrawn" || !isSameTimeline(source, cluster)) return true;
   return !source.joins && source.kind !== "running" && !cluster.members?.some((member) => isAnswerOf(member, source));
 }
@@ -250,7 +249,7 @@ function silentIn(members: readonly ListedMember[] = [], processes: readonly Sou
 }
 
 /**
- * A recovery raises the revision, so the members with the highest revision have the newest timeline. The archive may also have
+ * Of the timelines that have not yielded, the one with most voters continues. The archive may also have
  * timelines of other clusters, so one of those counts only if the members have no data, or if theirs was replaced.
  */
 function sourcesOfNewestTimeline(holders: readonly Holder[]): Holder[] {
@@ -263,9 +262,9 @@ function sourcesOfNewestTimeline(holders: readonly Holder[]): Holder[] {
       (a, b) =>
         Number(a.isSuperseded === true) - Number(b.isSuperseded === true) ||
         Number(fitsNamed(a)) - Number(fitsNamed(b)) ||
-        b.extent.revision - a.extent.revision,
+        byVoters(candidates)(a, b),
     )[0];
-  const member = newestOf(withoutReplaced(holders.filter(isMember)));
+  const member = newestOf(holders.filter(isMember));
   const successors = holders.filter(
     (holder) => !isMember(holder) && (member === undefined || holder.replaced?.includes(member.timeline?.id ?? "")),
   );

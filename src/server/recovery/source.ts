@@ -1,10 +1,13 @@
 /** What one place has of the data of a cluster. Each process tells this about itself as JSON, in every state. */
+
 import * as v from "valibot";
 import { count, listOf, objectOf } from "../../platform/schemas.ts";
+import { type ReplacedVoter, replacedVoterSchema } from "../datadir/timeline/birth.ts";
 
 /** On the client port, for the doctor. The answer there has no URLs. */
 export const SOURCE_PAGE = "/metrics/source";
 
+const STAGES = ["waiting", "gathering", "born"] as const;
 const KINDS = ["running", "withdrawn", "offline", "empty", "busy", "archive", "unknown"] as const;
 
 /**
@@ -46,10 +49,25 @@ export interface SourceTimeline {
   readonly since?: string | undefined;
   /** The id of the timeline whose data a recovery has used. */
   readonly parent?: string | undefined;
-  /** The revision with which a recovery has begun it. A higher one shows a write. */
+  /** The revision with which a recovery has begun it, if the source has no `birth`. */
   readonly firstRevision?: number | undefined;
   /** The timelines whose replicas were promoted on the way to this one. */
   readonly supersedes?: readonly string[] | undefined;
+}
+
+/** How far the birth of a recovered timeline has come (src/server/datadir/timeline/birth.ts). */
+export interface BirthState {
+  /** `waiting`: the data has not begun. `gathering`: it runs, but takes no writes until enough voters have joined. */
+  readonly stage: (typeof STAGES)[number];
+  readonly source?: string | undefined;
+  readonly formerRevision?: number | undefined;
+  readonly revision: number;
+  /** `isLost` is set only while the word holds. */
+  readonly replaces: readonly ReplacedVoter[];
+  readonly isAlone?: boolean | undefined;
+  /** The URLs at which the timeline has had a member, among those of its callers and of the machines that it names. */
+  readonly joined?: readonly string[] | undefined;
+  readonly missingVoters?: number | undefined;
 }
 
 /** A field is missing if its value is unknown. Ids are hexadecimal. */
@@ -57,7 +75,16 @@ export interface Source {
   readonly kind: SourceKind;
   /** Of the member. For an archive, its URL. */
   readonly name: string;
+  /** The peer URLs of the process, and those of the other members in its settings. */
+  readonly urls?: readonly string[] | undefined;
+  readonly configuredUrls?: readonly string[] | undefined;
+  /** Before a birth, it has the revision from before the raise. */
   readonly extent?: Extent | undefined;
+  readonly birth?: BirthState | undefined;
+  /** This many more machines must offer themselves for the birth, as the member has last counted. */
+  readonly lacksMachines?: number | undefined;
+  /** The id of the timeline in which the process wants a place. */
+  readonly follows?: string | undefined;
   readonly clusterId?: string | undefined;
   readonly memberId?: string | undefined;
   readonly timeline?: SourceTimeline | undefined;
@@ -68,7 +95,7 @@ export interface Source {
   readonly hasAuth?: boolean | undefined;
   /** The member has --join. */
   readonly joins?: boolean | undefined;
-  /** Promoted replicas have continued without this member. */
+  /** The member has yielded to a rival. */
   readonly isSuperseded?: boolean | undefined;
   /** Its settings name more members than its cluster has ever had. */
   readonly missesMembers?: boolean | undefined;
@@ -93,6 +120,22 @@ export interface Source {
 export const sourceSchema = objectOf<Source>({
   kind: v.picklist(KINDS),
   name: v.string(),
+  urls: v.optional(listOf(v.string())),
+  configuredUrls: v.optional(listOf(v.string())),
+  birth: v.optional(
+    objectOf<BirthState>({
+      stage: v.picklist(STAGES),
+      source: v.optional(v.string()),
+      formerRevision: v.optional(count),
+      revision: count,
+      replaces: listOf(replacedVoterSchema),
+      isAlone: v.optional(v.boolean()),
+      joined: v.optional(listOf(v.string())),
+      missingVoters: v.optional(count),
+    }),
+  ),
+  lacksMachines: v.optional(count),
+  follows: v.optional(v.string()),
   extent: v.optional(
     objectOf<Extent>({
       revision: count,
@@ -135,18 +178,34 @@ export const sourceSchema = objectOf<Source>({
   replaced: v.optional(listOf(v.string())),
 });
 
-export function withoutUrls(source: Source): Source {
-  return { ...source, members: source.members?.map((member) => ({ ...member, urls: [] })) };
+/** Names stand for the addresses, so that the doctor can still tell for whom a word was given. */
+export function withoutUrls({ configuredUrls: _, ...source }: Source): Source {
+  const byName = <T extends { readonly name: string }>(each: T) => ({ ...each, urls: each.name ? [each.name] : [] });
+  const { members, birth } = source;
+  return {
+    ...byName(source),
+    members: members?.map(byName),
+    birth: birth && { ...birth, replaces: birth.replaces.map(byName), joined: undefined },
+  };
 }
 
-export const labelOfListed = ({ name, urls, id }: ListedMember): string => name || urls.join() || id;
+export const labelOfListed = ({ name, urls, id = "" }: ReplacedVoter & { readonly id?: string }): string =>
+  name || urls.join() || id;
+
+/** An unknown id fits any other. */
+export function isSameTimeline(one: Source, other: Source): boolean {
+  const agree = (a: string | undefined, b: string | undefined): boolean =>
+    a === undefined || b === undefined || a === b;
+  return agree(one.clusterId, other.clusterId) && agree(one.timeline?.id, other.timeline?.id);
+}
 
 /** Such as "m2 (out of service) has revision 31, but lacks the values of some keys". */
-export function sourceText({ kind, name, extent, timeline, isSuperseded }: Source): string {
+export function sourceText({ kind, name, extent, timeline, birth, isSuperseded }: Source): string {
   if (kind === "empty") return `${name} has no data`;
   if (kind === "busy") return `${name} is reading or receiving data`;
   if (extent === undefined) return `${name} does not tell what it has`;
-  const state = isSuperseded ? "superseded" : kind === "offline" ? "out of service" : kind;
+  const usual = birth && birth.stage !== "born" ? "recovered" : kind === "offline" ? "out of service" : kind;
+  const state = isSuperseded ? "superseded" : usual;
   const subject = kind === "archive" ? `timeline ${timeline?.id} in the archive ${name}` : `${name} (${state})`;
   const entries = extent.unapplied > 0 ? ` and ${extent.unapplied} more in its log` : "";
   const lacks = extent.lacks.length > 0 ? `, but lacks ${extent.lacks.join(" and ")}` : "";

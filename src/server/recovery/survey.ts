@@ -1,6 +1,6 @@
 /** Lists the sources of a cluster: the processes at its peer ports, the data on this machine, and the archive. */
+
 import type { Disk } from "../../../storage/disk/disk.ts";
-import type { MemberRecord } from "../../../storage/stored-json.ts";
 import { hexId } from "../../api/ids.ts";
 import type { Env } from "../../platform/env.ts";
 import { parseAddress } from "../../platform/network/address.ts";
@@ -12,14 +12,14 @@ import { hasOwnPeerUrls, isSuccessor } from "../archive/successor.ts";
 import type { Config } from "../config/config.ts";
 import { hasMark, supersededMark } from "../datadir/files/markers.ts";
 import { askMembers, type JoinDeps } from "../datadir/start/join.ts";
-import { parseDescent } from "../datadir/timeline/descent.ts";
-import { readOwnTimeline } from "../datadir/timeline/own-timeline.ts";
-import type { Timeline } from "../datadir/timeline/timeline-file.ts";
-import { answerIn, outcomeOf, type UntimedQuestion } from "../peer/question.ts";
+import { idToMark, readOwnTimeline } from "../datadir/timeline/own-timeline.ts";
+import { outcomeOf, type UntimedQuestion } from "../peer/question.ts";
 import { isTimelineId, SOURCE_PATH } from "../peer/timeline-claim.ts";
+import { PeerCallError } from "../peer/transport.ts";
 import { sleep } from "../replication/timers.ts";
+import { configuredMembers, describeData, describeProcess, listedMembers } from "./describe.ts";
 import { appraise } from "./restore/appraise.ts";
-import { highestRevisionIn, type ListedMember, type Source, type SourceTimeline, sourceSchema } from "./source.ts";
+import { highestRevisionIn, type Source, sourceSchema } from "./source.ts";
 
 /** Peers may name any number of URLs. */
 const MAX_URLS = 128;
@@ -33,20 +33,57 @@ export const SOURCE: UntimedQuestion<Source> = {
 
 export type PeerAsker = Pick<JoinDeps, "askPeer">;
 
-/** Returns undefined if no member answers there. */
-export async function sourceAt(url: string, timeoutMs: number, { askPeer }: PeerAsker): Promise<Source | undefined> {
+/** etcd and Quorate answer this request after a linearizable read, which needs a leader with a quorum. It needs no user. */
+const LINEARIZABLE_PATH = "/downgrade/enabled";
+
+export async function hasLeaderAt(url: string, timeoutMs: number, { askPeer }: PeerAsker): Promise<boolean> {
+  try {
+    return (await askPeer(url, LINEARIZABLE_PATH, timeoutMs)).status === 200;
+  } catch (error) {
+    if (error instanceof PeerCallError) return false;
+    throw error;
+  }
+}
+
+/** Returns undefined if no member answers there. With `ownUrls`, a member that does not know this process can ask it too. */
+export async function sourceAt(
+  url: string,
+  timeoutMs: number,
+  deps: PeerAsker,
+  ownUrls: readonly string[] = [],
+): Promise<Source | undefined> {
   if (parseAddress(url) === undefined) return undefined;
-  const outcome = await outcomeOf(SOURCE, askPeer(url, SOURCE.path, timeoutMs));
-  if (outcome.kind === "answered" || outcome.kind === "silent") return answerIn(outcome);
-  const found = await askMembers(url, timeoutMs, { askPeer });
+  const body = ownUrls.length > 0 ? Buffer.from(ownUrls.join()) : undefined;
+  const outcome = await outcomeOf(SOURCE, deps.askPeer(url, SOURCE.path, timeoutMs, body));
+  // A member of 0.8.0 does not tell its address.
+  if (outcome.kind === "answered") return { urls: [url], ...outcome.answer };
+  if (outcome.kind === "silent") return undefined;
+  const [found, hasLeader] = await Promise.all([askMembers(url, timeoutMs, deps), hasLeaderAt(url, timeoutMs, deps)]);
   if ("error" in found) return undefined;
   return {
     kind: "unknown",
     name: found.members.find(({ peerURLs }) => peerURLs.includes(url))?.name || url,
+    urls: [url],
     clusterId: hexId(found.clusterId),
     timeline: isTimelineId(found.claim) ? { id: found.claim } : undefined,
     members: listedMembers(found.members),
+    hasLeader,
   };
+}
+
+/** For the rules of a recovery. A host name may lead to another process, so an answer counts only if it has the address. */
+export async function sourcesAt(
+  urls: readonly string[],
+  own: Source,
+  timeoutMs: number,
+  deps: PeerAsker,
+): Promise<Source[]> {
+  const others = [...new Set(urls)].filter((url) => !own.urls?.includes(url)).slice(0, MAX_URLS);
+  const ask = async (url: string): Promise<Source | []> => {
+    const source = await sourceAt(url, timeoutMs, deps, own.urls);
+    return source?.urls?.includes(url) ? { ...source, urls: [...new Set([url, ...source.urls])] } : [];
+  };
+  return (await Promise.all(others.map(ask))).flat();
 }
 
 /** Asks the members in the settings and in `own`, and then those that their answers name. */
@@ -55,9 +92,12 @@ export async function surveyPeers(config: Config, own: Source, timeoutMs: number
   const ask = async (urls: readonly string[]): Promise<Source[]> => {
     const fresh = [...new Set(urls)].filter((url) => !asked.has(url)).slice(0, MAX_URLS);
     for (const url of fresh) asked.add(url);
-    return (await Promise.all(fresh.map((url) => sourceAt(url, timeoutMs, deps)))).flatMap((source) => source ?? []);
+    return (await Promise.all(fresh.map((url) => sourceAt(url, timeoutMs, deps, config.advertisePeerUrls)))).flatMap(
+      (source) => source ?? [],
+    );
   };
-  const urlsIn = ({ members = [] }: Source): string[] => members.flatMap(({ urls }) => urls);
+  const urlsIn = ({ members = [], birth }: Source): string[] =>
+    [...members, ...(birth?.replaces ?? [])].flatMap(({ urls }) => urls);
   const first = await ask([...configuredMembers(config).flatMap(({ urls }) => urls), ...urlsIn(own)]);
   const all = [...first, ...(await ask(first.flatMap(urlsIn)))];
   // A member may have several URLs.
@@ -96,37 +136,22 @@ export function highestKnownRevision(sources: readonly Source[], archive: Overvi
   return Math.max(highestRevisionIn(sources), archive ? highestRevision(archive.tips, archive.records) : 0);
 }
 
-/** Stands for the member list if no source has one. */
-export function configuredMembers({ join, initialCluster, name, advertisePeerUrls }: Config): ListedMember[] {
-  if (join === undefined) return initialCluster.map(({ name, urls }) => ({ name, id: "", isVoter: true, urls }));
-  const listed = (url: string, isVoter: boolean): ListedMember => ({
-    name: advertisePeerUrls.includes(url) ? name : "",
-    id: "",
-    isVoter,
-    urls: [url],
-  });
-  return [...join.founders.map((url) => listed(url, true)), ...join.standby.map((url) => listed(url, false))];
-}
-
 /** Reads all data of a member that does not run. */
 export async function sourceOnDisk(config: Config, disk: Disk, signal?: AbortSignal): Promise<Source> {
-  const own = { name: config.name, joins: config.join !== undefined };
+  const empty = { kind: "empty", ...describeProcess(config) } as const;
   const appraisal = await appraise(config, { disk, ...(signal && { signal }) });
-  if (appraisal === undefined) return { kind: "empty", ...own };
-  const { clusterId, members, hasAuth, ...extent } = appraisal;
-  const { history } = await readOwnTimeline(disk, config);
+  if (appraisal === undefined) return empty;
+  const { clusterId, members = [], hasAuth, ...extent } = appraisal;
+  const timeline = await readOwnTimeline(disk, config);
+  const { birth } = timeline.history ?? timeline.candidate ?? timeline;
+  // The removed members are not read. A write shows that the timeline was born, even if its voters have left since.
+  const hasWrites = birth?.needs !== undefined && extent.revision + extent.unapplied > birth.revision;
+  const list = { members: () => members, isRemoved: () => hasWrites };
+  const data = describeData(config, { timeline, list, extent, clusterId });
   // No leader is elected in term 1, so such a log has only the bootstrap entries.
-  const hasData = extent.revision > 1 || (extent.revision === 1 && (extent.term > 1 || history !== undefined));
-  return {
-    kind: hasData ? "offline" : "empty",
-    ...own,
-    extent: hasData ? extent : undefined,
-    clusterId: clusterId === undefined ? undefined : hexId(clusterId),
-    timeline: sourceTimeline(history),
-    members: members?.length ? listedMembers(members) : undefined,
-    hasAuth,
-    isSuperseded: history && (await hasMark(disk, config, supersededMark(history.id))),
-  };
+  const hasData = extent.revision > 1 || (extent.revision === 1 && (extent.term > 1 || timeline.history !== undefined));
+  const isSuperseded = await hasMark(disk, config, supersededMark(idToMark(timeline)));
+  return { ...data, ...(hasData ? { kind: "offline" } : { ...empty, extent: undefined }), hasAuth, isSuperseded };
 }
 
 /** Returns the timelines that no other has replaced, each with the name of its folder. Without `config`, none counts as a successor. */
@@ -152,18 +177,4 @@ export function sourcesInArchive(url: string, { tips, records }: Overview, confi
     sources.set({ kind: "archive", name: url, extent, timeline, hasOwnPeerUrls: isOwn, replaced }, tip.history);
   }
   return sources;
-}
-
-/** A learner that is no replica has no vote, and seldom any write that the voters lack. */
-export function listedMembers(members: readonly MemberRecord[]): ListedMember[] {
-  return members
-    .filter(({ role }) => role !== "learner")
-    .map(({ id, name, peerURLs: urls, role }) => ({ id: hexId(id), name, isVoter: role === "voter", urls }));
-}
-
-export function sourceTimeline(timeline: Timeline | undefined): SourceTimeline | undefined {
-  if (timeline === undefined) return undefined;
-  const { id, origin, since, descent, supersedes, recovery } = timeline;
-  const parent = parseDescent(descent)?.parent.history;
-  return { id, origin, since, supersedes, parent: parent && timelineIdOf(parent), firstRevision: recovery?.revision };
 }

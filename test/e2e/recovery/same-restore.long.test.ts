@@ -1,4 +1,4 @@
-/** An operator runs the same restore on every machine. which-sibling-continues.test.ts has the variations of the rule. */
+/** An operator runs the same restore on every machine. test/explore/recovery searches all orders. */
 import { readdirSync, rmSync } from "node:fs";
 import { expect, onTestFinished, test } from "vitest";
 import { rpcs } from "../../../proto/generated/services.ts";
@@ -55,7 +55,7 @@ test("members with etcd's flags form one cluster from one file, with a higher re
   }
 }, 240_000);
 
-test("members that have served alone meet: the highest revision continues, and the other writes are kept", async () => {
+test("members that have served alone meet: the highest revision continues, and the others keep their writes", async () => {
   const { cluster, startThree, expectKey } = await joinCluster();
   const [loser, idle, winner] = await startThree();
   await expectKey(loser, idle, winner);
@@ -74,8 +74,10 @@ test("members that have served alone meet: the highest revision continues, and t
   await reconnecting(() => cluster.client(winner).put("later", "1"));
 
   for (const member of [loser, idle]) member.signal("SIGCONT");
-  await loser.logged("m3 was recovered too, and continues");
-  await readiness(loser, /has continued without this member/);
+  for (const member of [loser, idle]) await readiness(member, /has continued without this member/);
+  await idle.kill();
+  await succeed("heal", ...idle.flags, "--discard-own-data");
+  idle.start();
   await expectOneCluster(cluster, [winner, idle]);
   expect(await cluster.client(idle).text("later")).toBe("1");
   expect(readdirSync(idle.dataDir)).toContain("removed-1");
@@ -104,8 +106,7 @@ test("a member that is restored while the first one already serves gives way to 
   const [first] = members;
   await Promise.all(members.map((member) => member.kill()));
   for (const member of members) {
-    const said = await succeed("restore", ...member.flags, ...ACCEPT);
-    expect(said.includes("was recovered first")).toBe(member !== first);
+    await succeed("restore", ...member.flags, ...ACCEPT);
     member.start();
     await readiness(member, /^ok/);
     await reconnecting(() => cluster.client(member).put(member.name, "1"));

@@ -35,6 +35,14 @@ const isReplica = ({ ids, members = [] }: Finding): boolean =>
 const hasArchivedData = ({ config, join, peers }: Case): boolean =>
   config.archive !== undefined && (join?.own.archive !== "empty" || peers.some((peer) => peer.includes("archive")));
 
+/** The peers that serve another timeline, and name the member. */
+const RIVAL =
+  /^(has another history|was forced without it|was promoted|was promoted without it|has superseded another timeline)$/;
+const FAILOVER = /^was promoted( without it)?$/;
+/** The peers that have a leader in the member's own cluster. */
+const LED =
+  /^(leads|lacks its last entry|does not tell its log|has grown|has removed it|has added it again|is an etcd|is too old|has changed a role)$/;
+
 /** The states in which the loop can make a decision. */
 const STATES_BEFORE_RUN: readonly StateName[] = ["opening", "waiting", "joining", "healing"];
 const STATES_AFTER_REMOVAL: readonly StateName[] = ["removed", "joining", "healing"];
@@ -61,7 +69,7 @@ const INVARIANTS: Record<string, (action: Action, given: Case) => boolean> = {
         if (finding.kind !== "intact" || (join && peers.includes("is its clone"))) return false;
         if (action.withdrawal) return peers.includes("lacks its last entry");
         if (!finding.isOnlyVoter)
-          return action.isBehind || !peers.some((peer) => /has grown|was forced|has changed a role/.test(peer));
+          return action.isBehind || !peers.some((peer) => /has grown|has changed a role/.test(peer));
         if (join && (!join.hasListened || peers.includes("has another history"))) return false;
         return !peers.includes("opens") && lists.every(({ claim }) => claim !== TIMELINE);
       default:
@@ -84,12 +92,13 @@ const INVARIANTS: Record<string, (action: Action, given: Case) => boolean> = {
         return mayHeal && survey.lists.some(({ claim, lacksLog }) => claim === historyId && lacksLog === false);
       case "apply":
         return mayHeal && survey.lists.some((list) => list.url === action.url && fits(list));
-      case "follow": {
-        const { view } = action.member;
-        const isListed = view?.records.some((each) => each.id === hexId(id(own)));
-        if (!isListed || view?.leaderId === undefined || !action.successor.supersedes?.includes(historyId ?? ""))
-          return false;
-        return kind === "intact" ? isReplica(finding) : !peers.includes("leads");
+      case "join": {
+        const { members, hasLeader, timeline } = action.peer;
+        const isListed = members?.some((each) => each.id === hexId(id(own)) && !each.isVoter);
+        if (!action.isListed || !isListed || !hasLeader || timeline?.supersedes === undefined) return false;
+        const isSuccessor = timeline.supersedes.includes(historyId ?? "");
+        const isLed = peers.some((peer) => LED.test(peer));
+        return kind === "intact" ? isReplica(finding) && (isSuccessor || !isLed) : isSuccessor && !isLed;
       }
       case "setAside":
         return kind !== "intact" && join?.granted?.ids.nodeID === NEW_ID;
@@ -98,15 +107,20 @@ const INVARIANTS: Record<string, (action: Action, given: Case) => boolean> = {
     }
   },
 
-  "an old voter stops exactly if it has met its successor"({ kind }, { finding, peers }) {
+  "a member stops exactly if it has met a rival that it must yield to"(action, { finding, peers, join }) {
+    const { kind } = action;
     if (finding.kind !== "intact") return kind !== "retire";
     if (finding.isSuperseded) return kind === "retire";
-    // The data of the only voter has no other address, so it meets only copies.
-    const successors = finding.isOnlyVoter
-      ? []
-      : peers.filter((peer) => peer.startsWith("was promoted") && !peer.endsWith("no leader"));
-    if (isReplica(finding)) return kind !== "retire" || successors.includes("was promoted without it");
-    return (kind === "retire") === successors.length > 0;
+    // Several voters with a leader stop only for a word.
+    const isSafe = !finding.isOnlyVoter && peers.some((peer) => LED.test(peer));
+    const winners = peers.filter((peer) => (isSafe ? FAILOVER : RIVAL).test(peer));
+    if (winners.length === 0) return kind !== "retire" && kind !== "join";
+    if (join && peers.includes("is its clone")) return kind === "refuse";
+    // An only voter may first find that its data is an older copy.
+    if (finding.isOnlyVoter && JSON.stringify(action, ["reason", "withdrawal"]).includes("older copy")) return true;
+    if (finding.isOnlyVoter && action.kind === "refuse") return action.error.message.includes("older copy");
+    const isListed = isReplica(finding) && /^(was promoted|has superseded another timeline)$/.test(winners[0] ?? "");
+    return kind === (isListed ? "join" : "retire");
   },
 
   "a new replica never becomes a voter by itself"(action, { config, peers, join }) {
@@ -194,13 +208,14 @@ test("every decision with replicas keeps the invariants", () => {
   });
   expect(count).toBe(30_576);
   expect([...kinds].sort().join(" ")).toBe(
-    "adopt apply bootstrap distrust enter fetch follow refuse reopen retire run setAside wait",
+    "adopt apply bootstrap distrust enter fetch join refuse reopen retire run setAside wait",
   );
 });
 
 test.for(INITIAL_MEMBERS)("every decision of initial member %i keeps the invariants", (own) => {
   const { count, kinds } = decideAll(own, { peersAt, settingsOf, disksOf });
   expect(count).toBe(245_872);
-  const expected = "adopt apply bootstrap distrust enter fetch readArchive refuse restore run setAside wait".split(" ");
+  const expected =
+    "adopt apply bootstrap distrust enter fetch readArchive refuse restore retire run setAside wait".split(" ");
   expect([...kinds].sort()).toEqual(expected.filter((kind) => kind !== "restore" || own === 1));
 });

@@ -4,10 +4,12 @@ import type { Finding } from "../../../src/server/lifecycle/inspect.ts";
 import { NoReply, type Presence } from "../../../src/server/lifecycle/joining/messages.ts";
 import { configWith } from "../datadir/machine.ts";
 import {
+  BIRTH,
   disksOf,
   id,
   type Memory,
   NEW_ID,
+  OTHER_TIMELINE,
   type Peer,
   peersAt,
   process,
@@ -15,6 +17,7 @@ import {
   running,
   settingsOf,
   situationOf,
+  telling,
   unstarted,
   url,
 } from "./situations.ts";
@@ -138,8 +141,36 @@ test("the disk of another cluster does not serve at the address of a member", ()
     historyId: "c",
     members: [4, 5].map(record),
   };
-  const message = expect.stringContaining(`is that of the member at ${url(5)}, but m2`);
-  expect(m1([m2.leads], {}, foreign)).toMatchObject({ kind: "refuse", error: { message } });
+  expect(m1([m2.leads], {}, foreign)).toMatchObject({ kind: "retire", peer: { name: "m2" } });
+});
+
+describe("m1 with recovered data that has not begun", () => {
+  const finding = { ...disks["only voter"], historyId: undefined, isUnborn: true };
+  const source = { clusterId: "9", birth: { ...BIRTH, stage: "waiting" } } as const;
+  const recovered = (peers: Peer[], isSuperseded = false) => m1(peers, { source }, { ...finding, isSuperseded });
+
+  test("waits for a second machine, and then records the beginning before it runs", () => {
+    expect(recovered([m2.down, m3.down])).toMatchObject({ kind: "wait", state: "waiting", lacks: 1 });
+    expect(recovered([m2.empty, m3.down])).toMatchObject({ kind: "run", begins: { needs: 1 } });
+  });
+
+  test("gives up its birth beside the former cluster, and does not begin after that", () => {
+    expect(recovered([m2.leads, m3.down]).kind).toBe("giveUpBirth");
+    expect(recovered([m2.leads, m3.down], true).kind).toBe("wait");
+    expect(recovered([m2.empty, m3.empty], true).kind).toBe("wait");
+  });
+
+  test("joins a recovery that was born first, even after it has yielded", () => {
+    const first = telling(running(2, { claim: OTHER_TIMELINE, members: [2, 3].map(record) }), { birth: BIRTH });
+    expect(recovered([first], true)).toMatchObject({ kind: "join", isListed: false, peer: { name: "m2" } });
+  });
+});
+
+test("the former cluster in the archive holds back a bootstrap and an only voter", () => {
+  const beside = (finding: Finding) =>
+    decide({ ...situationOf(1, settings.new, finding, []), formerCluster: "a reason" });
+  for (const finding of [disks.empty, disks["only voter"]])
+    expect(beside(finding)).toMatchObject({ kind: "wait", reason: "a reason" });
 });
 
 describe.each(["join", "new, heal"] as const)("the data of m1 with other settings (%s)", (flags) => {
@@ -190,11 +221,9 @@ test("a member with a misspelt data directory takes no data into the default one
 test("the archive does not hold back a member while a peer serves its timeline", () => {
   const succession = { kind: "replaced", successor: "c", archiveUrl: "file:///archive" } as const;
   const beside = (peer: Peer) => decide({ ...situationOf(1, settings.restore, disks.intact, [peer]), succession }).kind;
-  expect([m2.leads, m2.opens, m2["has another history"]].map(beside)).toEqual([
-    "run",
-    "checkSuccessor",
-    "checkSuccessor",
-  ]);
+  const other = running(2, { claim: OTHER_TIMELINE, leader: 0 });
+  expect([m2.leads, m2.opens, other].map(beside)).toEqual(["run", "checkSuccessor", "checkSuccessor"]);
+  expect(beside(m2["has another history"])).toBe("retire");
 });
 
 test("a member looks in the archive unless a peer has a leader", () => {

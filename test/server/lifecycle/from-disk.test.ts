@@ -48,6 +48,11 @@ test("the command does not force a store that is known to be corrupt", () => {
   expect(actionWith({ forceOrder: {}, finding: { ...intact, isNamedCorrupt: true } })).toBe("salvage");
 });
 
+test("data that has yielded stays out of service, and asks its peers again only if it has never served", () => {
+  const yielded = (isUnborn: boolean) => actionWith({ finding: { ...intact, isSuperseded: true, isUnborn } });
+  expect([yielded(false), yielded(true)]).toEqual(["retire", undefined]);
+});
+
 test("an inspection changes no file, even with flags that ask for a change", async () => {
   const machine = new Machine();
   const { disk } = machine;

@@ -1,8 +1,9 @@
 /** The inputs of `decide` that replicas add to those of situations.ts. */
 import type { Finding } from "../../../src/server/lifecycle/inspect.ts";
-import type { Presence, View } from "../../../src/server/lifecycle/joining/messages.ts";
+import type { Presence } from "../../../src/server/lifecycle/joining/messages.ts";
 import { configWith } from "../datadir/machine.ts";
 import {
+  BIRTH,
   disksOf,
   INITIAL_MEMBERS,
   OTHER_TIMELINE,
@@ -13,6 +14,7 @@ import {
   running,
   settingsOf,
   TIMELINE,
+  telling,
   unstarted,
   url,
 } from "./situations.ts";
@@ -20,15 +22,11 @@ import {
 const replica = (n: number) => ({ ...record(n), role: "replica" as const });
 
 function promoted(n: number, options: Parameters<typeof running>[1], superseded = TIMELINE): Peer {
-  const peer = running(n, { claim: OTHER_TIMELINE, ...options });
-  const presence = peer.presence as Presence & { view: View };
-  const promotion = {
-    id: OTHER_TIMELINE,
-    origin: "forced",
-    since: "2026-01-01T00:00:00Z",
-    supersedes: [superseded],
-  } as const;
-  return { ...peer, presence: { ...presence, view: { ...presence.view, promotion } } };
+  const timeline = { id: OTHER_TIMELINE, origin: "forced", supersedes: [superseded] };
+  return telling(running(n, { claim: OTHER_TIMELINE, ...options }), {
+    timeline,
+    birth: { ...BIRTH, source: superseded },
+  });
 }
 
 export function sitePeersAt(n: number, own: number): Record<string, Peer> {

@@ -2,9 +2,12 @@
 
 import { clusterIdOf, hexId, memberIdOf } from "../../../src/api/ids.ts";
 import type { Config } from "../../../src/server/config/config.ts";
-import type { Situation } from "../../../src/server/lifecycle/decisions/actions.ts";
+import type { Meeting, Situation } from "../../../src/server/lifecycle/decisions/actions.ts";
 import type { Finding } from "../../../src/server/lifecycle/inspect.ts";
 import { type Answer, isPresence, NoReply, type Presence } from "../../../src/server/lifecycle/joining/messages.ts";
+import { isFollowing } from "../../../src/server/lifecycle/survey.ts";
+import { describeProcess, listedMembers } from "../../../src/server/recovery/describe.ts";
+import type { BirthState, Source } from "../../../src/server/recovery/source.ts";
 import type { MemberRole } from "../../../storage/member-role.ts";
 import { configWith } from "../datadir/machine.ts";
 
@@ -31,13 +34,32 @@ export interface Peer {
     claim: string | undefined;
     members: ReturnType<typeof record>[];
     lacksLog?: boolean | undefined;
-    hasForcedOut?: boolean;
   };
+  /** Undefined if the process does not tell what data it has. */
+  readonly source?: Source;
 }
 
-export function process(n: number, more: Partial<Presence> = {}): { presence: Presence } {
+const EXTENT = { revision: 5, index: 9, term: 2, unapplied: 0, lacks: [] };
+
+/** Of a timeline that has replaced the initial members. */
+export const BIRTH: BirthState = {
+  stage: "born",
+  source: TIMELINE,
+  revision: 2e9,
+  replaces: INITIAL_MEMBERS.map((n) => ({ name: `m${n}`, urls: [url(n)] })),
+};
+
+export const telling = <T extends { source: Source }>(peer: T, more: Partial<Source>): T => ({
+  ...peer,
+  source: { ...peer.source, ...more },
+});
+
+export function process(n: number, more: Partial<Presence> = {}): { presence: Presence; source: Source } {
   const initialMembers = INITIAL_MEMBERS.map(url);
+  const { phase = "empty", founders = initialMembers } = more;
+  const kind = phase === "empty" ? "empty" : phase === "starting" ? "busy" : "offline";
   return {
+    source: { kind, name: `m${n}`, urls: [url(n)], configuredUrls: founders },
     presence: {
       processId: `p${n}`,
       name: `m${n}`,
@@ -73,8 +95,17 @@ export function running(
     appliedIndex: 9,
   };
   const phase = claim === "new" ? "empty" : "running";
+  const data = {
+    kind: "running",
+    extent: EXTENT,
+    clusterId: view.clusterId,
+    memberId: view.memberId,
+    timeline: { id: claim },
+    members: listedMembers(members),
+    hasLeader: leader !== 0,
+  } as const;
   return {
-    ...process(n, { phase, view, founders: founders.map(url) }),
+    ...telling(process(n, { phase, view, founders: founders.map(url) }), phase === "empty" ? {} : data),
     list: { clusterId, claim, members, lacksLog: false },
   };
 }
@@ -109,11 +140,18 @@ export function peersAt(n: number, own: number) {
       founders: [n, 5],
       members: [n, 5].map(record),
     }),
-    "was forced without it": { ...forced, list: { ...forced.list, hasForcedOut: true } },
+    "was forced without it": telling(forced, { birth: { ...BIRTH, isAlone: true } }),
     "is its clone": running(own),
     "is an etcd": {
       presence: new NoReply("unusable", "runs without --join"),
       list: { ...running(n).list, claim: undefined },
+      source: {
+        ...running(n).source,
+        kind: "unknown",
+        timeline: undefined,
+        extent: undefined,
+        configuredUrls: undefined,
+      },
     },
   } satisfies Record<string, Peer>;
 }
@@ -128,6 +166,7 @@ export function disksOf(own: number) {
     ...known,
     kind: "intact",
     isOnlyVoter: false,
+    isUnborn: false,
     lastIndex: 9,
     removedIds: [],
     latestMembers: INITIAL_MEMBERS.map((each) => record(each)),
@@ -174,6 +213,37 @@ export interface Memory {
   readonly granted?: bigint | undefined;
   readonly isHealing?: boolean;
   readonly quietRounds?: number;
+  /** Adds to what the process tells about its data. */
+  readonly source?: Partial<Source>;
+}
+
+function ownSourceOf(config: Config, finding: Finding): Source {
+  const { ids, historyId, members = [] } = finding;
+  if (isFollowing(finding)) return { kind: "empty", ...describeProcess(config), follows: historyId };
+  if (finding.kind !== "intact") return { kind: "empty", ...describeProcess(config) };
+  return {
+    kind: "offline",
+    ...describeProcess(config),
+    extent: EXTENT,
+    clusterId: ids && hexId(ids.clusterID),
+    memberId: ids && hexId(ids.nodeID),
+    timeline: historyId === undefined ? undefined : { id: historyId },
+    members: listedMembers(members),
+    isSuperseded: finding.isSuperseded,
+  };
+}
+
+/** Asks for the same findings as the loop. An answer counts only if it has the address that was asked. */
+function meetingOf(
+  config: Config,
+  finding: Finding,
+  asked: readonly (Peer & { url: string })[],
+  memory: Memory,
+): Meeting | undefined {
+  if (finding.kind !== "intact" && finding.kind !== (config.join ? "damaged" : "empty") && !isFollowing(finding))
+    return undefined;
+  const peers = asked.flatMap(({ source, url: at }) => (source?.urls?.includes(at) ? source : []));
+  return { own: { ...ownSourceOf(config, finding), ...memory.source }, peers };
 }
 
 /** `peers` answer at the addresses from m1 on, leaving out that of `own`. */
@@ -213,5 +283,6 @@ export function situationOf(
     finding,
     survey: { lists, failures, quietRounds, isPeerOpening },
     join,
+    meeting: meetingOf(config, finding, asked, memory),
   };
 }

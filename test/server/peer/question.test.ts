@@ -22,7 +22,6 @@ import { HASH } from "../../../src/server/member/upkeep/corruption-check.ts";
 import { CAPACITY } from "../../../src/server/member/upkeep/disk-quota.ts";
 import { ask, askWithin, MEMBER_HEADER, type UntimedQuestion } from "../../../src/server/peer/question.ts";
 import { PeerCallError, type PeerTransport } from "../../../src/server/peer/transport.ts";
-import { RECOVERY } from "../../../src/server/recovery/standing.ts";
 import { SOURCE } from "../../../src/server/recovery/survey.ts";
 import { MEMBERS } from "../../../src/server/replication/lost-disk-check.ts";
 import { formatAnswer, SNAPSHOT_FORMAT } from "../../../src/server/replication/snapshots/snapshot-format.ts";
@@ -77,18 +76,6 @@ const rows: Record<string, Row> = {
     valid: (voter) => ({ voter, claim: "new", standing: "has run", entries: [], index: 5, revision: 1, keys: 0 }),
     answer: { index: 5 },
     invalid: '{"claim":"new"}',
-  },
-  RECOVERY: {
-    question: RECOVERY,
-    valid: JSON.stringify({
-      ...{ name: "m1", urls: [], known: [], listed: [], hasRun: true, hasLeader: true, hasWrites: false, revision: 9 },
-      timeline: {
-        ...{ id: "0123456789abcdef", origin: "restored", since: "2027-01-08T12:00:00Z" },
-        recovery: { sources: [], peers: [], formerRevision: 2, revision: 9, authRevision: 0 },
-      },
-    }),
-    answer: { name: "m1", revision: 9 },
-    invalid: '{"name":"m1"}',
   },
   SOURCE: {
     question: SOURCE,

@@ -89,7 +89,7 @@ describe("the plan", () => {
   });
 
   test("prefers a restored timeline to its predecessor, even at a lower revision", () => {
-    const restored = { timeline: { id: "b", origin: "restored", since: "2026-02-01T00:00:00Z" } };
+    const restored = { timeline: { id: "b", origin: "restored", since: "2026-02-01T00:00:00Z", parent: "a" } };
     expect(choiceOf(damaged(1, 500), running(2, 450, restored), empty(3))).toBe("force-new-cluster m2");
   });
 
@@ -139,31 +139,46 @@ describe("the next step", () => {
     expect(next?.step).toEqual({ stop: ["m1", "m2", "m3"], run: { machine: "m3", command: "restore" }, start: ["m3"] });
     expect(next?.otherwise?.step?.run).toEqual({ machine: "m3", command: "heal" });
     expect(nextStep([...cluster, running(3, 20, { kind: "withdrawn" })], [])?.step.run?.command).toBe("heal");
-    const foreign = damaged(3, 34, {
-      clusterId: "d",
-      timeline: { ...timeline, id: "b", since: "2027-01-01T00:00:00Z" },
-    });
-    expect(nextStep([...cluster, foreign], [])?.step.run?.command).toBe("heal");
   });
 
-  test("keeps the recovered cluster with the higher revision beside a larger one", () => {
+  test("takes a cluster for a bootstrap beside older data only if that data has its members, and a higher revision", () => {
+    const cluster = [running(1, 20, { hasLeader: true }), running(2, 20, { hasLeader: true })];
+    const beside = (revision: number, listed = members) => {
+      const other = { clusterId: "d", timeline: { ...timeline, id: "b" }, members: listed };
+      return nextStep([...cluster, damaged(3, revision, other)], []);
+    };
+    expect(beside(34)).toMatchObject({
+      step: { run: { machine: "m3", command: "restore" } },
+      otherwise: { step: { run: { machine: "m3", command: "heal" } } },
+    });
+    const strangers = members.map((each) => ({ ...each, name: `other-${each.name}` }));
+    expect([beside(19), beside(34, strangers)].map((next) => next?.step.run?.command)).toEqual(["heal", "heal"]);
+  });
+
+  test("keeps the recovered cluster with more voters, and offers the one with the higher revision second", () => {
     const of = (id: string) => ({ hasLeader: true, timeline: { id, origin: "restored" }, members: [] });
     const next = nextStep([running(1, 2e9, of("b")), running(2, 2e9, of("b")), running(3, 3e9, of("c"))], []);
-    expect(next?.step).toMatchObject({ stop: ["m1", "m2"], run: { command: "heal" } });
+    expect(next?.step).toEqual({ stop: ["m3"], run: { machine: "m3", command: "heal" }, start: ["m3"] });
+    expect(next?.otherwise?.step?.run).toEqual({ machine: "m3", command: "restore" });
   });
 
   test.for([
     ["founded", "running"],
     ["restored", "running"],
     ["restored", "withdrawn"],
-  ] as const)("keeps a %s quorum that serves beside a %s member that has only a restored file", ([origin, kind]) => {
-    const quorum = [2, 3].map((n) => running(n, 2e9, { hasLeader: true, timeline: { ...timeline, origin } }));
-    const ofFile = { id: "b", origin: "restored", since: "2026-02-01T00:00:00Z", firstRevision: 3e9 };
-    const alone = { kind, hasLeader: kind === "running", timeline: ofFile, members: members.slice(0, 1) };
-    const stepAt = (revision: number) => nextStep([running(1, revision, alone), ...quorum], [])?.step;
-    expect(stepAt(3e9)).toEqual({ stop: ["m1"], run: { machine: "m1", command: "heal" }, start: ["m1"] });
-    expect(stepAt(3e9 + 1)?.run).not.toEqual({ machine: "m1", command: "heal" });
-  });
+  ] as const)(
+    "keeps a %s quorum that serves beside a %s member that was restored alone, with or without writes",
+    ([origin, kind]) => {
+      const quorum = [2, 3].map((n) => running(n, 2e9, { hasLeader: true, timeline: { ...timeline, origin } }));
+      const ofFile = { id: "b", origin: "restored", since: "2026-02-01T00:00:00Z", firstRevision: 3e9 };
+      const alone = { kind, hasLeader: kind === "running", timeline: ofFile, members: members.slice(0, 1) };
+      for (const revision of [3e9, 3e9 + 1]) {
+        const next = nextStep([running(1, revision, alone), ...quorum], []);
+        expect(next?.step).toEqual({ stop: ["m1"], run: { machine: "m1", command: "heal" }, start: ["m1"] });
+        expect(next?.otherwise?.step?.run).toEqual({ machine: "m1", command: "restore" });
+      }
+    },
+  );
 
   test("waits for a member that is reading its data", () => {
     expect(nextStep([running(1, 4), empty(2), { kind: "busy", name: "m3" }], [])).toBeUndefined();
@@ -199,9 +214,31 @@ describe("the next step", () => {
       run: { machine: "m1", command: "restore" },
       start: ["m1"],
     });
+  });
+
+  test("keeps a member that was restored alone beside a cluster that empty members have bootstrapped", () => {
+    const fresh = { joins: false, hasLeader: true, timeline: { ...timeline, id: "b" } };
+    const others = [running(2, 2, fresh), running(3, 2, fresh)];
+    const birth = {
+      stage: "born",
+      source: "a",
+      formerRevision: 34,
+      revision: 2e9,
+      replaces: members,
+      isAlone: true,
+    } as const;
     const restored = { id: "c", origin: "restored", since: "2026-03-01T00:00:00Z", parent: "a" };
-    const alone = running(1, 2e9, { joins: false, hasLeader: true, timeline: restored, members: members.slice(0, 1) });
+    const alone = running(1, 2e9, {
+      joins: false,
+      hasLeader: true,
+      timeline: restored,
+      birth,
+      members: members.slice(0, 1),
+    });
     expect(nextStep([alone, ...others], [])?.step).toMatchObject({ stop: ["m2", "m3"], run: { command: "heal" } });
+    // The backup of a trial is older than the cluster beside it.
+    const production = [running(2, 50, fresh), running(3, 50, fresh)];
+    expect(nextStep([alone, ...production], [])?.step).toMatchObject({ stop: ["m1"], run: { command: "heal" } });
   });
 });
 

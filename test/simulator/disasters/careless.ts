@@ -61,6 +61,7 @@ async function runCommand(scene: Scene, mistake: CommandMistake): Promise<boolea
   const { command, source, startOrder, settingsOf, interruptsAfterMs: limitMs = COMMAND_MS } = mistake;
   const changes = settingsOf === undefined ? {} : machineOf(site, settingsOf).identity;
   const machines = mistake.machines.map((name) => machineOf(site, name));
+  const flags = mistake.confirmsLoss ? ["--confirm-lost"] : [];
   const namedBefore = shell.losses.length;
   let hasSucceeded = false;
   if (startOrder) await stopAll(scene);
@@ -70,7 +71,7 @@ async function runCommand(scene: Scene, mistake: CommandMistake): Promise<boolea
   }
   for (const machine of machines) {
     if (command !== "force-new-cluster") await shell.stop(machine);
-    hasSucceeded = (await shell.run(machine, { command, source, changes, limitMs })) || hasSucceeded;
+    hasSucceeded = (await shell.run(machine, { command, source, flags, changes, limitMs })) || hasSucceeded;
     if (!startOrder) await startInTurn(scene, [machine.name]);
   }
   await startInTurn(scene, startOrder ?? []);

@@ -61,7 +61,7 @@ export class Clients {
     const seen = reading && new Set(all.filter((each) => !lacks(reading, each)));
     if (ledger.original.some((each) => seen?.has(each))) ledger.unrelated.delete(write);
     if (machine.isBusy) ledger.has(name, [...(seen ?? [])]);
-    const visit = { machine: name, linkedSince, began, known, write, seen };
+    const visit = { machine: name, linkedSince, began, known, write, seen, maySplit: ledger.maySplit };
     const violation = judgeVisit(visit, this.visits);
     this.visits.push(visit);
     if (violation === undefined) return true;

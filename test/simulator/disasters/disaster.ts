@@ -44,7 +44,11 @@ const COPY_ORDERS = [
 
 export type Victim = ReturnType<typeof drawVictim>;
 type Faults = ReturnType<typeof drawAny>;
-export type Disaster = Faults & { readonly mistakes: readonly Mistake[] };
+export type Disaster = Faults & {
+  readonly mistakes: readonly Mistake[];
+  /** These machines reach only each other while the operator makes the mistakes. */
+  readonly partitioned: readonly string[];
+};
 
 export const missesWrites = ({ condition }: Victim): boolean => condition === "stale" || condition === "forced";
 export const hasOtherTimeline = ({ condition }: Victim): boolean => condition === "forced" || condition === "foreign";
@@ -67,7 +71,9 @@ export function drawDisaster(seed: string): Disaster {
     // The operator can choose a state from before the stale members stopped.
     const chooses = mistakes.length > 0 || faults.members.some(({ condition }) => condition === "forced");
     const isTooLate = faults.protection === "late" && chooses;
-    return { ...faults, mistakes, protection: isTooLate ? "early" : faults.protection };
+    const isPartitioned = mistakes.length > 0 && left.length > 1 && random.chance(0.4);
+    const partitioned = isPartitioned ? random.shuffled(left).slice(0, random.between(1, left.length >> 1)) : [];
+    return { ...faults, mistakes, partitioned, protection: isTooLate ? "early" : faults.protection };
   }
 }
 

@@ -67,19 +67,15 @@ test.each<[string, Disaster]>([
 });
 
 // The seed decides whether the majority has a leader before the forced member has started.
-test.each<[string, string, Partial<Disaster>, RegExp]>([
-  [
-    "exits, and the doctor sees its writes",
-    "6099",
-    { archives: true, restoresArchive: true, thinkMs: 7_842, clientPauseMs: 2_606 },
-    /m1 has exited: run heal there.*run restore on m1/s,
-  ],
-  ["serves, and that majority stops", "1", { thinkMs: 20_000 }, /m1 was recovered without this member/],
-])("beside a majority at new addresses, a forced member %s", async (_, seed, settings, expected) => {
+test.each<[string, Partial<Disaster>]>([
+  ["6099", { archives: true, restoresArchive: true, thinkMs: 7_842, clientPauseMs: 2_606 }],
+  ["1", { thinkMs: 20_000 }],
+])("a forced member yields to a majority at new addresses: seed %s", async (seed, settings) => {
   const disaster = disasterOf({ m1: "forced", m2: "moved", m3: "moved" }, { protection: "none", ...settings });
   const lines: string[] = [];
   passing(await simulator.runDisaster(seed, { onLine: (line) => void lines.push(line) }, disaster));
-  expect(lines.join("\n")).toMatch(expected);
+  const yielded = lines.filter((line) => line.includes('"state":"withdrawn"'));
+  expect(new Set(yielded.map((line) => /\bm\d/.exec(line)?.[0]))).toEqual(new Set(["m1"]));
 });
 
 test.each<[string, Disaster]>([
@@ -105,22 +101,22 @@ test.each<Mistake & { disaster: Disaster; checker: string }>([
   {
     name: "the plan overlooks members that are out of service",
     file: "src/server/recovery/plan.ts",
-    from: "const holders = sources.filter(isHolder);",
-    to: 'const holders = sources.filter(isHolder).filter(({ kind }) => kind !== "offline");',
+    from: "!holder.hasLostFiles && !isStray(holder)",
+    to: 'holder.kind !== "offline" && !isStray(holder)',
     disaster: STALE_SURVIVOR,
     checker: "durability",
   },
   {
     name: "members serve beside a rival",
-    file: "src/server/lifecycle/split-brain/rival-check.ts",
-    from: "if (reason !== undefined) await",
-    to: "if (false) await",
+    file: "src/server/recovery/rules.ts",
+    from: "if (winner === undefined) return RUN;",
+    to: "return RUN;",
     disaster: disasterOf({ m1: "foreign", m2: "sound", m3: "sound" }, { ...ETCD, thinkMs: 20_000 }),
-    checker: "revisions",
+    checker: "split brain",
   },
   {
     name: "empty members bootstrap beside their archive",
-    file: "src/server/lifecycle/split-brain/former-cluster.ts",
+    file: "src/server/lifecycle/archive-checks/former-cluster.ts",
     from: "extent.revision > revision",
     to: "false",
     disaster: disasterOf({ m1: "empty", m2: "empty", m3: "empty" }, { ...ETCD, archives: true, thinkMs: 8_000 }),
@@ -131,5 +127,6 @@ test.each<Mistake & { disaster: Disaster; checker: string }>([
     await bundle("test/simulator/exports.ts", mistake, join(folder, "planted.cjs"));
     return createRequire(import.meta.url)(join(folder, "planted.cjs"));
   });
-  expect((await planted.runDisaster("1", {}, mistake.disaster)).failure?.checker).toBe(mistake.checker);
+  const { failure } = await planted.runDisaster("1", {}, mistake.disaster);
+  expect(failure?.checker, failure?.message).toBe(mistake.checker);
 });

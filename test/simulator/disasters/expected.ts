@@ -6,6 +6,7 @@ export const EXPECTED_OF_DISASTERS: Readonly<Record<string, number>> = Object.fr
   [
     ...CONDITIONS.map((condition) => `recovered with a member: ${condition}`),
     ...MISTAKE_NAMES.map((name) => `recovered after a mistake: ${name}`),
+    "recovered after a partition",
     ...["heal", "force-new-cluster", "restore"].map((command) => `recovered with ${command}`),
   ].map((name) => [name, 0.01]),
 );

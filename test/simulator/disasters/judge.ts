@@ -1,13 +1,13 @@
 /** One run of the judge: a disaster, the operator's mistakes, the doctor's steps, and the verdict. */
 import { cutPower, makeMistake, type Scene } from "./careless.ts";
 import { Clients } from "./clients.ts";
-import { type Disaster, describeDisaster } from "./disaster.ts";
+import { type Disaster, describeDisaster, hasBadCertificate } from "./disaster.ts";
 import { Ledger } from "./ledger.ts";
 import { Failure, hasArchivedAll, type Reading, type Site, until } from "./machines.ts";
 import { Operator } from "./operator.ts";
 import { Shell } from "./shell.ts";
 import { strike } from "./strike.ts";
-import { isWhole, judgeState, lacks } from "./verdict.ts";
+import { isWhole, judgeState, lacks, NOTICE_MS } from "./verdict.ts";
 
 export interface Outcome {
   readonly steps: readonly string[];
@@ -47,11 +47,18 @@ async function recover(scene: Scene, operator: Operator, disaster: Disaster): Pr
   const { losses } = shell;
   let hasChosen = disaster.members.some(({ condition }) => condition === "forced");
   clients.start();
+  const mend = disaster.partitioned.length > 0 ? site.partition?.(disaster.partitioned) : undefined;
   for (const mistake of disaster.mistakes) {
     await site.sleep(disaster.thinkMs);
     hasChosen = (await makeMistake(scene, mistake)) || hasChosen;
     clients.check();
   }
+  if (mend !== undefined) {
+    await site.sleep(NOTICE_MS);
+    mend();
+  }
+  await expectMajorityToStay(scene, disaster);
+  await expectSameRestoreToSuffice(scene, disaster);
 
   let whole = await followDoctor(scene, operator, disaster);
   const lostWrites = judgeState(disaster, { ledger, losses, hasChosen }, whole);
@@ -72,6 +79,36 @@ async function recover(scene: Scene, operator: Operator, disaster: Disaster): Pr
     hasGivenUpWrites: held.some((write) => whole.some((reading) => lacks(reading, write))),
     namedLosses: losses.length,
   };
+}
+
+/** Several voters with a leader stop only for a word. They must still serve when they have met every other machine. */
+async function expectMajorityToStay({ site, ledger }: Scene, { mistakes }: Disaster): Promise<void> {
+  if (ledger.hasWord || mistakes.length === 0) return;
+  const readings = await Promise.all(site.machines.map((machine) => machine.read()));
+  const hasSeveralVoters = (reading: Reading | undefined): boolean =>
+    (reading?.members.filter((member) => !member.endsWith("(learner)")).length ?? 0) > 1;
+  const serving = site.machines.filter((_, at) => hasSeveralVoters(readings[at]));
+  if (serving.length > 0) await site.sleep(NOTICE_MS);
+  for (const machine of serving)
+    await until(
+      site,
+      `${machine.name} still serves, because no member was declared lost`,
+      async () => !!(await machine.read()),
+    );
+}
+
+/** The same restore on every machine of a stopped cluster needs no further command. */
+async function expectSameRestoreToSuffice({ site, shell }: Scene, disaster: Disaster): Promise<void> {
+  const [mistake, second] = disaster.mistakes;
+  const isEverywhere = site.machines.every((machine) => shell.restored.has(machine));
+  const isUsual = disaster.members.every(
+    (member) => !member.isReplica && !hasBadCertificate(member) && member.condition !== "moved",
+  );
+  if (mistake?.kind !== "command" || !mistake.startOrder || mistake.confirmsLoss || second || !isEverywhere || !isUsual)
+    return;
+  await until(site, "the restored members are one cluster", async () =>
+    isWhole(disaster, await Promise.all(site.machines.map((machine) => machine.read()))),
+  );
 }
 
 /** Returns the readings of the whole cluster. The clients are then stopped. */

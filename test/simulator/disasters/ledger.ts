@@ -22,7 +22,16 @@ export class Ledger {
   readonly unrelated = new Set<Write>();
   /** A recovery raises the revision by the clock. So these members exceed all original revisions, even if no source has them. */
   readonly #recovered = new Set<string>();
+  /** The operator has declared a member lost. */
+  hasWord = false;
+  /** A member has run with --force-new-cluster, or with the disk of another cluster. */
+  hasBegunAlone = false;
   #number = 0;
+
+  /** Whether two timelines may take writes until they meet. */
+  get maySplit(): boolean {
+    return this.hasWord || this.hasBegunAlone;
+  }
 
   nextNumber(): number {
     return ++this.#number;

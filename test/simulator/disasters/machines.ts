@@ -85,6 +85,8 @@ export interface Site {
   now(): number;
   sleep(milliseconds: number): Promise<void>;
   note(text: string): void;
+  /** Separates these machines from the others, until the result is called. Real processes on one machine have no partitions. */
+  partition?(names: readonly string[]): () => void;
   /** The worst problem comes first. */
   askDoctor(): Promise<readonly Advice[]>;
 }

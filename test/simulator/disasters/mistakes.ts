@@ -10,6 +10,8 @@ export interface CommandMistake extends Pick<Command, "command" | "source"> {
   readonly startOrder?: readonly string[] | undefined;
   /** The operator deletes the data directories first, as for etcd. */
   readonly emptiesDisks?: boolean;
+  /** `restore` gets --confirm-lost. */
+  readonly confirmsLoss?: boolean;
   readonly interruptsAfterMs?: number | undefined;
   /** The command gets the name and the URLs of this member. */
   readonly settingsOf?: string | undefined;
@@ -44,7 +46,7 @@ const MANNERS = [
 /** The names under which a campaign counts the mistakes. */
 export const MISTAKE_NAMES = [
   ...MANNERS.map((manner) => `a command ${manner}`),
-  ...["restore of the file", "restore of the archive", "flag", "settings", "rollback"],
+  ...["restore of the file", "restore of the archive", "flag", "settings", "rollback", "a word"],
 ];
 
 /** `names` are the machines that still exist. */
@@ -66,7 +68,14 @@ function drawMistake(random: Random, names: readonly string[], hasArchive: boole
   const command = random.weighted<Pick<Command, "command" | "source">>(usable);
   const startOrder = random.shuffled(names);
   const stopsAll = command.command !== "force-new-cluster" && random.chance(0.6);
-  const usual = { kind: "command", ...command, machines: [machine], ...(stopsAll && { startOrder }) } as const;
+  const confirmsLoss = command.command === "restore" && random.chance(0.4);
+  const usual = {
+    kind: "command",
+    ...command,
+    machines: [machine],
+    ...(stopsAll && { startOrder }),
+    confirmsLoss,
+  } as const;
   switch (random.pick(MANNERS)) {
     case "on any machine":
       return usual;
@@ -85,7 +94,8 @@ function drawMistake(random: Random, names: readonly string[], hasArchive: boole
 
 export function namesOf(mistake: Mistake): string[] {
   if (mistake.kind !== "command") return [mistake.kind];
-  return [`a command ${mannerOf(mistake)}`, ...(mistake.source ? [`restore of the ${mistake.source}`] : [])];
+  const source = mistake.source ? [`restore of the ${mistake.source}`] : [];
+  return [`a command ${mannerOf(mistake)}`, ...source, ...(mistake.confirmsLoss ? ["a word"] : [])];
 }
 
 function mannerOf(mistake: CommandMistake): (typeof MANNERS)[number] {

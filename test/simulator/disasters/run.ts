@@ -37,12 +37,13 @@ export function runDisaster(
   });
 }
 
-function checksOf({ members, mistakes }: Disaster, outcome: Outcome): Record<string, number> {
+function checksOf({ members, mistakes, partitioned }: Disaster, outcome: Outcome): Record<string, number> {
   const { steps, lostWrites, hasGivenUpWrites, namedLosses } = outcome;
   const names = [
     ...members.map(({ condition }) => `recovered with a member: ${condition}`),
     ...mistakes.flatMap(namesOf).map((name) => `recovered after a mistake: ${name}`),
     ...steps.flatMap((step) => /run (\S+)/.exec(step)?.[1] ?? []).map((command) => `recovered with ${command}`),
+    ...(partitioned.length > 0 ? ["recovered after a partition"] : []),
     ...(namedLosses > 0 ? ["recovered after a question"] : []),
     ...(hasGivenUpWrites ? ["recovered without writes that a source had"] : []),
     lostWrites > 0 ? "recovered without some writes" : "recovered with all writes",

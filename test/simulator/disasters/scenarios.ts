@@ -21,7 +21,7 @@ export function disasterOf(
       protection: isForced ? "early" : "late",
       cutsLog: false,
     },
-    ...{ isPowerCut: true, thinkMs: 1_000, clientPauseMs: 1_000, mistakes: [], ...settings },
+    ...{ isPowerCut: true, thinkMs: 1_000, clientPauseMs: 1_000, mistakes: [], partitioned: [], ...settings },
     members: Object.entries(members).map(([name, given]) => ({
       ...{ name, isReplica: name.startsWith("r"), condition: "sound" as Condition, ...usual },
       ...(typeof given === "string" ? { condition: given } : given),

@@ -16,6 +16,8 @@ export class Shell {
   readonly forced = new Set<Machine>();
   /** The members that the operator has started, and not stopped since. */
   readonly started = new Set<Machine>();
+  /** The machines on which a restore has succeeded. */
+  readonly restored = new Set<Machine>();
   readonly #site: Site;
   readonly #ledger: Ledger;
 
@@ -26,6 +28,7 @@ export class Shell {
 
   start(machine: Machine, changes?: Flags): void {
     if (machine.isBusy) return;
+    this.#ledger.hasBegunAlone ||= this.forced.has(machine);
     machine.start(this.#settings(machine, changes));
     this.started.add(machine);
   }
@@ -39,12 +42,16 @@ export class Shell {
   async run(machine: Machine, command: Command): Promise<boolean> {
     const site = this.#site;
     const changes = this.#settings(machine, command.changes);
+    this.#ledger.hasWord ||= command.flags?.includes("--confirm-lost") === true;
     const hasSucceeded = await machine.run({ ...command, changes }, (losses) => {
+      // The yes to this plan is a word for the silent voters, and a failover is one for all voters.
+      this.#ledger.hasWord ||= command.command === "force-new-cluster";
       for (const text of losses) {
         site.note(`accepts on ${machine.name}: ${text}`);
         this.losses.push({ machine: machine.name, command: command.command, text, at: site.now() });
       }
     });
+    if (hasSucceeded && command.command === "restore") this.restored.add(machine);
     if (hasSucceeded && command.command === "heal") this.#ledger.hasHealed(machine.name);
     else if (hasSucceeded) this.#ledger.hasRecovered(command.command === "restore" ? machine.name : undefined);
     return hasSucceeded;

@@ -20,14 +20,19 @@ interface Request {
   readonly source: Command["source"];
   /** The content of the snapshot file. */
   readonly snapshot: Buffer;
+  readonly isLossConfirmed: boolean;
   readonly say: (line: string) => void;
   readonly askOnce: AskOnce;
 }
 
-export async function restore(config: Config, host: Host, { source, snapshot, say, askOnce }: Request): Promise<void> {
+export async function restore(
+  config: Config,
+  host: Host,
+  { source, snapshot, say, ...options }: Request,
+): Promise<void> {
   const { disk, env } = host;
   const progress = createProgress((text) => say(text.trimEnd()), env.now);
-  const deps = { ...host, sourceDisk: disk, progress, askOnce, signal: PATIENT.signal };
+  const deps = { ...host, sourceDisk: disk, progress, ...options, signal: PATIENT.signal };
   if (source === undefined) {
     if (!(await finishRestore(config, disk))) await restoreMember(config, deps);
     return;

@@ -56,6 +56,8 @@ export class SimulatedSite implements Site {
   readonly stage: Stage;
   /** The content of the snapshot file. */
   snapshot = Buffer.alloc(0);
+  /** The end of the last partition. */
+  linkedAt = 0;
   readonly #pods: ReadonlyMap<string, Pod>;
   readonly #disaster: Disaster;
 
@@ -114,6 +116,23 @@ export class SimulatedSite implements Site {
     ];
   }
 
+  partition(names: readonly string[]): () => void {
+    const { network } = this.stage;
+    const sideOf = (isNamed: boolean) =>
+      [...this.#pods].flatMap(([name, pod]) => (names.includes(name) === isNamed ? pod.number : []));
+    const change = (how: "cut" | "mend"): void => {
+      for (const one of sideOf(true)) {
+        for (const other of sideOf(false)) {
+          network[how](one, other);
+          network[how](other, one);
+        }
+      }
+      this.linkedAt = how === "cut" ? Number.POSITIVE_INFINITY : this.now();
+    };
+    change("cut");
+    return () => change("mend");
+  }
+
   /** The client API, as `quorate heal` calls it with the operator's credentials. */
   readonly addLearner: HealOperator["addLearner"] = async ({ clusterId, memberId }, peerUrls) => {
     const machine = this.machines.find(
@@ -129,7 +148,7 @@ class SimulatedMachine implements Machine {
   /** The member, or a command that uses its data. */
   process: Process | undefined;
   hasBadCertificate = false;
-  linkedSince: number | undefined;
+  #startedAt: number | undefined;
   readonly #site: SimulatedSite;
   readonly #pod: Pod;
   #lastWords = "";
@@ -147,6 +166,11 @@ class SimulatedMachine implements Machine {
     return this.process !== undefined;
   }
 
+  get linkedSince(): number | undefined {
+    const since = Math.max(this.#startedAt ?? Number.POSITIVE_INFINITY, this.#site.linkedAt);
+    return Number.isFinite(since) ? since : undefined;
+  }
+
   get lastWords(): string {
     return this.#lastWords;
   }
@@ -160,7 +184,7 @@ class SimulatedMachine implements Machine {
     const config = this.#configOf(changes);
     if (config === undefined) return;
     this.#launch(config);
-    if (!this.hasBadCertificate && config.name === this.name) this.linkedSince = this.#site.now();
+    if (!this.hasBadCertificate && config.name === this.name) this.#startedAt = this.#site.now();
   }
 
   #configOf(changes: Flags | undefined): Config | undefined {
@@ -180,11 +204,19 @@ class SimulatedMachine implements Machine {
     const config = this.#configOf(changes);
     if (config === undefined) return false;
     if (command === "force-new-cluster") return await this.#forceNewCluster(config, given, say, ask);
+    const isLossConfirmed = given.flags?.includes("--confirm-lost") === true;
     let hasSucceeded = false;
     this.#launch(config, async (_, host) => {
       const operator = { discardsOwnData: false, say, ask, addLearner: site.addLearner };
       if (command === "heal") await new HealCommand(config, host, operator).run();
-      else await restore(config, host, { source: given.source, snapshot: site.snapshot, say, askOnce: ask });
+      else
+        await restore(config, host, {
+          source: given.source,
+          snapshot: site.snapshot,
+          isLossConfirmed,
+          say,
+          askOnce: ask,
+        });
       hasSucceeded = true;
     });
     const { process } = this;
@@ -241,7 +273,7 @@ class SimulatedMachine implements Machine {
         onFatal: (error: unknown) => this.#exits(error),
         onEnded: () => {
           this.process = undefined;
-          this.linkedSince = undefined;
+          this.#startedAt = undefined;
           resolve();
         },
       };

@@ -204,6 +204,7 @@ class Strike {
     const write = await this.#write(machine, `only-at-${name}`);
     await machine.stop();
     this.#ledger.has(name, [write]);
+    this.#ledger.hasBegunAlone = true;
     if (condition === "foreign") this.#ledger.unrelated.add(write);
   }
 }

@@ -19,6 +19,8 @@ export interface Visit {
   readonly write: Write;
   /** The writes of other visits that the member has. Undefined if the read has failed. */
   readonly seen: ReadonlySet<Write> | undefined;
+  /** The operator has given a word, or a member has begun alone. Only then may two timelines take writes, until they meet. */
+  readonly maySplit?: boolean;
 }
 
 export function judgeVisit(visit: Visit, earlier: readonly Visit[]): Pick<Failure, "checker" | "message"> | undefined {
@@ -30,7 +32,7 @@ export function judgeVisit(visit: Visit, earlier: readonly Visit[]): Pick<Failur
   if (rival !== undefined)
     return {
       checker: "split brain",
-      message: `${machine} and ${rival.machine} reach each other, and take writes as two clusters`,
+      message: `${machine} and ${rival.machine} ${visit.maySplit ? "reach each other, and take" : "take"} writes as two clusters`,
     };
   const [source, higher] = fallOf(visit, earlier) ?? [];
   if (higher === undefined) return undefined;
@@ -41,9 +43,11 @@ export function judgeVisit(visit: Visit, earlier: readonly Visit[]): Pick<Failur
 }
 
 /** The revision falls with the first write of a cluster after a higher one elsewhere. From there on it rises again. */
-function fallOf({ known, write, seen }: Visit, earlier: readonly Visit[]): [string, Write] | undefined {
+function fallOf({ known, write, seen, maySplit }: Visit, earlier: readonly Visit[]): [string, Write] | undefined {
   // Without the read, the former writes at the same cluster are unknown.
   const before = earlier.filter((other) => seen?.has(other.write) ?? other.write.revision < write.revision);
+  // Of two timelines, the one with the lower revision may stay. Only a new one must begin above the other.
+  if (maySplit && (before.length > 0 || write.revision < LEAST_RAISE)) return undefined;
   const lastAt = Math.max(-Infinity, ...before.map((other) => other.write.at));
   for (const [source, writes] of known) {
     const higher = writes.findLast(({ revision, at }) => revision >= write.revision && at > lastAt);
@@ -57,6 +61,7 @@ function isOfSecondCluster(between: Visit, last: Visit, earlier: readonly Visit[
   const misses = ({ seen, began }: Visit, { write }: Visit): boolean => seen?.has(write) === false && write.at <= began;
   if (!misses(last, between)) return false;
   const hasNoticed = (first: Visit): boolean =>
+    last.maySplit === false ||
     [first, between, last].every(({ linkedSince = Infinity }) => linkedSince + NOTICE_MS <= first.began);
   return earlier.some((first) => hasNoticed(first) && last.seen?.has(first.write) && misses(between, first));
 }
@@ -111,7 +116,8 @@ export function judgeState(disaster: Disaster, story: Story, [reading, ...others
   const known = [...ledger.known.values()].flat();
   const highest = Math.max(0, ...known.map((write) => write.revision));
   const isRaiseDue = !isOvertaken && lost.some((write) => known.includes(write));
-  if (revision < highest || (isRaiseDue && revision < LEAST_RAISE)) {
+  const isFallNamed = ledger.maySplit && story.losses.some(({ text }) => text.includes("the revision falls"));
+  if ((revision < highest && !isFallNamed) || (isRaiseDue && revision < LEAST_RAISE)) {
     const message = `the cluster has revision ${revision} and lacks ${lost.length} writes, although a source knew ${highest}`;
     throw new Failure("revisions", message);
   }

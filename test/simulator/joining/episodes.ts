@@ -41,7 +41,7 @@ export const ORDINARY: readonly Episode[] = [
   { name: "member remove", minMembers: 2, play: removeMember, sign: /was removed by the operator/ },
   { name: "new addresses", minMembers: 1, play: move, sign: /gets the address/ },
   { name: "second process", minMembers: 1, play: startTwin, sign: /is refused .* already runs/ },
-  { name: "data of another cluster", minMembers: 3, play: bringOtherData, sign: /is refused .* of its own/ },
+  { name: "data of another cluster", minMembers: 3, play: bringOtherData, sign: /has yielded/ },
 ];
 
 async function found(stage: Stage): Promise<void> {
@@ -294,9 +294,19 @@ async function bringOtherData(stage: Stage): Promise<void> {
   await sleep(faults.leftMs - 1);
   alone.end("kill");
   await sleep(2);
-  await expectRefusal(stage, pod, config, "is a cluster of its own");
+  await expectToYield(stage, pod, config);
   fleet.loseDisk(pod);
   fleet.switchOn(pod);
+}
+
+export async function expectToYield(stage: Stage, machine: Machine, config: Config): Promise<void> {
+  const process = new Process(stage, machine, config, {
+    onReady: ({ name }) => stage.fail("second life", `${name} serves, and does not yield`),
+    onFatal: (error) => stage.fail("member", textOf(error)),
+  });
+  await until(stage, `${process.name} yields`, () => process.state === "withdrawn");
+  stage.world.note(process.name, "has yielded");
+  process.end("kill");
 }
 
 export async function expectRefusal(

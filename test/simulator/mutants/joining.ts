@@ -43,8 +43,8 @@ export const joiningMutants: readonly (Mutant & { readonly aim: Partial<Setup> }
   {
     name: "calls-wait-for-a-silent-member",
     file: "src/server/lifecycle/joining/autopilot.ts",
-    from: `this.#call(url).catch(`,
-    to: `await this.#call(url).catch(`,
+    from: `this.#context.channel.ask(url, {}, timeoutMs).catch(`,
+    to: `await this.#context.channel.ask(url, {}, timeoutMs).catch(`,
     why: "The only initial member has lost its disk, and bootstraps a second cluster while a call to another member hangs.",
     seenBy: ["timelines"],
     scenario: ["simulator/schedules/members", "while calls to another member hang"],
@@ -62,12 +62,12 @@ export const joiningMutants: readonly (Mutant & { readonly aim: Partial<Setup> }
   },
   {
     name: "a-lone-voter-serves-beside-its-cluster",
-    file: "src/server/lifecycle/decisions/whether-data-runs.ts",
-    from: `data.isOnlyVoter || hasMoved;`,
-    to: `hasMoved;`,
+    file: "src/server/recovery/rules.ts",
+    from: `if (winner === undefined) return RUN;`,
+    to: `if (winner === undefined || isLone(own)) return RUN;`,
     why: "A machine with the data of a cluster of one serves it at the address of a member of another cluster.",
     seenBy: ["second life"],
-    scenario: ["simulator/schedules/members", "the data of a cluster of one is refused"],
+    scenario: ["simulator/schedules/members", "the data of a cluster of one yields"],
     aim: only("data of another cluster", 3),
   },
   {

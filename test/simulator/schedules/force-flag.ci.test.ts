@@ -1,7 +1,7 @@
 /** etcd's flag --force-new-cluster in the hands of an operator who forgets it, or puts it on every machine. */
 import { expect, test } from "vitest";
 import { type Host, type Hosts, INITIAL_MEMBERS, play } from "../../server/member/timeline/branch-scene.ts";
-import type { Stage } from "../joining/stage.ts";
+import { type Stage, until } from "../joining/stage.ts";
 import { ARCHIVE_URL } from "../sim-archive.ts";
 import { joining, restartEmpty, startAll } from "./steps.ts";
 
@@ -12,6 +12,7 @@ const UPLOADED_MS = 5_000;
 const YEAR_MS = 365 * 86_400_000;
 
 const revisionOf = ({ server }: Host): number => server.state.mvcc.currentRevision;
+const hasYielded = ({ pod }: Host): boolean => pod.process?.state === "withdrawn";
 const membersAt = ({ server }: Host): number => server.state.cluster.members().length;
 
 async function force(host: Host): Promise<void> {
@@ -82,13 +83,13 @@ test("members that get the flag after the first one has continued alone serve no
     for (const host of hosts) host.kill();
     await force(first);
     for (const host of others) host.start(FLAG);
-    for (const host of others) await host.logs("this member starts no election");
+    for (const host of others) await until(stage, "it yields", () => hasYielded(host));
     first.kill();
     await stage.sleep(30_000);
     for (const { logged } of others) expect(logged).not.toMatch(/forcing a new cluster|"state":"serving"/);
   }));
 
-test("members that get the flag while they are partitioned become one cluster when they meet", () =>
+test("members that get the flag while they are partitioned yield to the highest revision when they meet", () =>
   play([INITIAL_MEMBERS], async (hosts, stage) => {
     const [, written] = await startAll(hosts);
     for (const host of hosts) {
@@ -96,12 +97,14 @@ test("members that get the flag while they are partitioned become one cluster wh
       host.links("cut");
     }
     for (const host of hosts) await force(host);
+    const ranks = hosts.map(revisionOf);
     await written.put("alone", 1);
     for (const host of hosts) host.links("mend");
     await stage.sleep(60_000);
-    for (const host of hosts) await host.serves();
-    expect(hosts.map((host) => [membersAt(host), host.count("alone")])).toEqual(Array(3).fill([3, 1]));
-    await expectNoLossInPowerCut(hosts, written, stage);
+    const [winner, ...others] = hosts.toSorted((a, b) => Number(hasYielded(a)) - Number(hasYielded(b)));
+    await winner?.serves();
+    expect(others.map(hasYielded)).toEqual([true, true]);
+    expect(winner?.number).toBe(ranks.indexOf(Math.max(...ranks)) + 1);
   }));
 
 test("empty members with the flag bootstrap no cluster", () =>

@@ -6,7 +6,7 @@ import { TIMELINE_FILE } from "../../../src/server/datadir/timeline/timeline-fil
 import type { Membership } from "../../../src/server/member/cluster/membership.ts";
 import { configOf } from "../../server/member/lone-member.ts";
 import { type Host, INITIAL_MEMBERS, play } from "../../server/member/timeline/branch-scene.ts";
-import { expectRefusal, TWIN_HOST } from "../joining/episodes.ts";
+import { expectRefusal, expectToYield, TWIN_HOST } from "../joining/episodes.ts";
 import { Pod } from "../joining/fleet.ts";
 import { Process } from "../joining/process.ts";
 import { type Stage, until } from "../joining/stage.ts";
@@ -73,7 +73,8 @@ test.each(["with", "without"])("data %s a timeline id stays out of a cluster tha
     old.start();
     await sleep(5_000);
     expect(claimOf(old)).not.toBe(claimOf(emptied[0]));
-    expect(old.logged).toContain("has another history");
+    if (kind === "with") expect(old.pod.process?.state).toBe("withdrawn");
+    else expect(old.logged).toContain("has another history");
     expect(old.logged).not.toContain("elected leader");
   }),
 );
@@ -148,7 +149,7 @@ test("an original that starts while it is partitioned is refused when it meets t
     await expectRefusal(stage, original.pod, thirdMemberAt(original.pod), "the member m3 already runs");
   }));
 
-test("the data of a cluster of one is refused at the address of a member of another cluster", () =>
+test("the data of a cluster of one yields at the address of a member of another cluster", () =>
   play(joining(1, 2, 3), async (hosts, stage) => {
     const [other, , third] = hosts;
     await startAll(hosts);
@@ -157,7 +158,7 @@ test("the data of a cluster of one is refused at the address of a member of anot
     await Promise.all([third.serves(), other.serves()]);
     third.kill();
     third.links("mend");
-    await expectRefusal(stage, third.pod, thirdMemberAt(third.pod), "is a cluster of its own");
+    await expectToYield(stage, third.pod, thirdMemberAt(third.pod));
   }));
 
 test("a follower does not repeat a promotion that a stopping leader may have proposed", () =>

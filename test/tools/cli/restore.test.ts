@@ -92,22 +92,31 @@ describe("quorate restore", () => {
     expect(await made("d", "quorate", KEEP)).toEqual({ isRaised: false, members: 2 });
   });
 
-  test("members that are restored from one file record the same source, and their peers", async () => {
-    const recoveryOf = async (name: string, source: string, ...flags: string[]) => {
-      expect(await typed(restore(join(root, name), source, ...flags))).toMatchObject({ code: 0 });
-      return (await readTimelineFile(nodeDisk, join(root, name, "member"))).recovery;
-    };
-    const first = await recoveryOf("a", file);
-    expect(first).toMatchObject({
-      peers: ["http://127.0.0.1:1", "http://127.0.0.1:2"],
-      quorum: 2,
-      formerRevision: 501,
+  const VOTERS = [
+    { name: "a", urls: ["http://127.0.0.1:1"] },
+    { name: "b", urls: ["http://127.0.0.1:2"] },
+  ];
+
+  async function birthAfter(name: string, ...flags: string[]) {
+    const { code, err } = await typed(restore(join(root, name), file, ...flags));
+    expect(code, err).toBe(0);
+    return { err, birth: (await readTimelineFile(nodeDisk, join(root, name, "member"))).birth };
+  }
+
+  test("members that are restored from one file record the same voters to replace, and no word", async () => {
+    const asB = ["--name=b", "--initial-advertise-peer-urls=http://127.0.0.1:2"];
+    const expected = { replaces: VOTERS, isAlone: false, formerRevision: 501, revision: expect.any(Number) };
+    expect(await birthAfter("a")).toEqual({
+      birth: expected,
+      err: expect.stringContaining("serves when 1 of b has joined"),
     });
-    const second = await recoveryOf("b", file, "--name=b", "--initial-advertise-peer-urls=http://127.0.0.1:2");
-    expect(second?.sources).toEqual(first?.sources);
-    const other = join(root, "other.db");
-    await writeFile(other, await snapshotOf(() => undefined));
-    expect((await recoveryOf("c", other))?.sources).not.toEqual(first?.sources);
+    expect((await birthAfter("b", ...asB)).birth).toEqual(expected);
+  });
+
+  test("--confirm-lost gives a word for the voter that does not answer", async () => {
+    const { err, birth } = await birthAfter("a", "--confirm-lost");
+    expect(birth?.replaces.map(({ name, isLost }) => `${name} ${isLost}`)).toEqual(["a false", "b true"]);
+    expect(err).not.toContain("serves when");
   });
 
   test("--bump-revision=auto follows the clock, and prints the flags with which the others form the same cluster", async () => {
@@ -178,12 +187,9 @@ describe("quorate restore", () => {
     await release(await started(dir));
   });
 
-  test("takes all flags of a member beside a source, and that member then waits for no other", async () => {
-    const dir = join(root, "a");
-    const { code, err } = await typed(restore(dir, file, "--listen-peer-urls", "http://127.0.0.1:1", "--heal=true"));
-    expect(code, err).toBe(0);
-    const { recovery } = await readTimelineFile(nodeDisk, join(dir, "member"));
-    expect([recovery?.formerRevision, recovery?.quorum]).toEqual([501, undefined]);
+  test("takes all flags of a member beside a source, and that member then replaces the voters of its settings", async () => {
+    const { birth } = await birthAfter("a", "--listen-peer-urls", "http://127.0.0.1:1", "--heal=true");
+    expect(birth).toMatchObject({ replaces: VOTERS, isAlone: false, formerRevision: 501 });
   });
 
   /** Gives this process the variables of member a, whose log has its own directory. */
@@ -198,7 +204,7 @@ describe("quorate restore", () => {
   test("takes the variables of a member, also if --data-dir repeats its directory", async () => {
     const { dir, walDir } = setVariables();
     for (const more of [[], [`--data-dir=${dir}/`, "--discard-own-data"]]) {
-      const { code, out, err } = await typed(["restore", file, ...more]);
+      const { code, out, err } = await typed(["restore", file, "--confirm-lost", ...more]);
       expect(code, err).toBe(0);
       expect(out).toContain("(a) of 1");
       await release(await openMember({ ...A, "data-dir": dir, "wal-dir": walDir }));

@@ -79,7 +79,7 @@ export async function removeStaged(disk: Disk, directory: string): Promise<void>
 }
 
 /** The fields are in the order in which they take effect. */
-export interface Plan {
+export interface Installation {
   readonly marker?: Mark;
   readonly aside?: readonly Move[];
   /** Writes what must be durable before the store is in place: the log, or the timeline. */
@@ -91,7 +91,7 @@ export interface Plan {
 }
 
 /** Steps 2 to 4. The caller holds the locks, and has closed both stores. */
-export async function install(disk: Disk, dirs: DataDirs, plan: Plan): Promise<void> {
+export async function install(disk: Disk, dirs: DataDirs, plan: Installation): Promise<void> {
   const memberDir = memberDirOf(dirs);
   const { state } = stateFiles(memberDir);
   if (plan.marker !== undefined) await setMark(disk, dirs, plan.marker);

@@ -38,7 +38,7 @@ export const MARKS = {
 } as const;
 /** The id of a member follows. Its alarm NOSPACE came with the restored data, so no operator of this cluster has raised it. */
 const RESTORED_NOSPACE = "nospace-restored-";
-/** The id of a timeline follows. Promoted replicas have superseded it, so its data must not serve clients again. */
+/** The id of a timeline follows. The member has yielded to a rival, so its data must not serve clients again. */
 const SUPERSEDED = "superseded-";
 export type Mark = (typeof MARKS)[keyof typeof MARKS] | `${typeof RESTORED_NOSPACE | typeof SUPERSEDED}${string}`;
 

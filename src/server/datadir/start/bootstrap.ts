@@ -25,7 +25,13 @@ import {
   stateFiles,
 } from "../files/state-files.ts";
 import { readRaiseMark } from "../timeline/forced-raise.ts";
-import { forgetTimeline, openTimeline, readOwnTimeline, type TimelineDeps } from "../timeline/own-timeline.ts";
+import {
+  forgetTimeline,
+  idToMark,
+  openTimeline,
+  readOwnTimeline,
+  type TimelineDeps,
+} from "../timeline/own-timeline.ts";
 import { formerDataRefusal } from "./former-data.ts";
 import type { FirstStart } from "./initial-members.ts";
 import { lossBeforeReplay } from "./lost-entries.ts";
@@ -169,7 +175,7 @@ async function openData(config: Config, deps: BootDeps, { start, adopted }: Sour
         : { revision: uncommittedRevision, lastIndex: opened.wal.lastIndex },
     raiseMark,
     timeline,
-    isSuperseded: timeline.history !== undefined && (await hasMark(disk, config, supersededMark(timeline.history.id))),
+    isSuperseded: await hasMark(disk, config, supersededMark(idToMark(timeline))),
     nospaceNote: await openNospaceNote(disk, memberDir),
     unlock: () => releaseAll(locks),
   };

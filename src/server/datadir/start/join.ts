@@ -22,7 +22,7 @@ export interface ResolveDeps {
 
 export interface JoinDeps extends ResolveDeps {
   /** Sends a GET request to a peer URL. Rejects with PeerCallError if there is no response in time. */
-  readonly askPeer: (url: string, path: string, timeoutMs: number) => Promise<PeerResponse>;
+  readonly askPeer: (url: string, path: string, timeoutMs: number, body?: Buffer) => Promise<PeerResponse>;
 }
 
 const ASK_MS = 10_000;

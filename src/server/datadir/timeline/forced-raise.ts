@@ -7,7 +7,7 @@
  * 1. force-new-cluster.ts writes the marker `raising`, and then its entries, which begin a new segment of the log.
  * 2. The member applies the former log, so that its writes keep the revisions that clients may have seen.
  * 3. It deletes the former segments.
- * 4. A promoted member records the split in its timeline. It raises the revision in the store, and marks that revision as compacted.
+ * 4. It records the raise in its timeline, and after a failover also the split. It raises the revision in the store, and marks that revision as compacted.
  * 5. It removes the marker.
  *
  * After a crash, the next start finds the marker, and repeats steps 2 to 5. Store and log fit each other after every step.
@@ -28,7 +28,6 @@ import { lossAfterReplay } from "../start/lost-entries.ts";
 import type { MemberData, RaiseMark } from "../start/member-data.ts";
 import { type TimelineDeps, writeOwnTimeline } from "./own-timeline.ts";
 import { raisedByClock } from "./raised-revision.ts";
-import { recoveryOf } from "./recovery.ts";
 
 export interface RaiseDeps extends TimelineDeps {
   readonly openEntryDeaths?: ((data: MemberData) => Promise<EntryDeaths>) | undefined;
@@ -113,16 +112,13 @@ export async function raiseRevision(
 async function recordRaise(disk: Disk, dirs: DataDirs, data: MemberData, raisedTo: number) {
   const { history } = data.timeline;
   const { appliedIndex: index, appliedTerm: term, mvcc, auth } = data.machine;
-  if (history?.recovery !== undefined) {
-    const recovery = recoveryOf(history.recovery, mvcc.currentRevision, { mvcc: { currentRevision: raisedTo }, auth });
-    await writeOwnTimeline(disk, dirs, { history: { ...history, recovery } });
-    return { history: { ...history, recovery } };
-  }
-  if (history?.supersedes === undefined) return data.timeline;
+  if (history?.birth === undefined) return data.timeline;
   // After a crash, the store may have the raised revision already.
-  const revision = history.split?.revision ?? mvcc.currentRevision;
+  const isRepeated = history.birth.revision > history.birth.formerRevision;
+  const revision = isRepeated ? history.birth.formerRevision : mvcc.currentRevision;
+  const birth = { ...history.birth, formerRevision: revision, revision: raisedTo };
   const split = { index, term, revision, authRevision: auth.revision, isAuthEnabled: auth.isEnabled, raisedTo };
-  const record = { history: { ...history, split } };
+  const record = { history: { ...history, birth, ...(history.supersedes && { split }) } };
   await writeOwnTimeline(disk, dirs, record);
   return record;
 }

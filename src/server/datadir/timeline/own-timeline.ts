@@ -65,6 +65,9 @@ export async function writeOwnTimeline(disk: Disk, dirs: DataDirs, record: Timel
   await writeTimelineFile(disk, memberDirOf(dirs), record);
 }
 
+/** Names the marker of a member that has yielded. Data from etcd may have no timeline id. */
+export const idToMark = ({ history, candidate }: TimelineRecord): string => (history ?? candidate)?.id ?? "unnamed";
+
 /** Must precede a new log. The files may be left from data that was deleted. */
 export async function forgetTimeline(disk: Disk, dirs: DataDirs): Promise<void> {
   for (const directory of [dirs.walDir, memberDirOf(dirs)]) {
@@ -84,8 +87,8 @@ export async function openTimeline(
   if (timeline === undefined && !hasRun(machine.cluster.member(memberId))) {
     // No leader is elected in term 1.
     const origin = machine.mvcc.currentRevision > 1 || found.descent ? "restored" : "founded";
-    const { descent, recovery } = found;
-    const draw = (): Timeline => ({ ...drawTimeline(env, origin, descent), ...(recovery && { recovery }) });
+    const { descent, birth } = found;
+    const draw = (): Timeline => ({ ...drawTimeline(env, origin, descent), ...(birth && { birth }) });
     candidate = found.candidate ?? (lastTerm <= 1 ? draw() : undefined);
   }
   if (found.isDamaged) {

@@ -7,12 +7,11 @@ import type { Config } from "../../config/config.ts";
 import { ConfigError } from "../../config/flag-values.ts";
 import type { FirstStart } from "../../datadir/start/initial-members.ts";
 import type { ArchivedEnd } from "../../datadir/start/member-data.ts";
-import type { Split } from "../../datadir/timeline/split.ts";
-import type { Timeline } from "../../datadir/timeline/timeline-file.ts";
 import type { ForceOrder } from "../../recovery/force/force-new-cluster.ts";
-import type { Meeting } from "../../recovery/standing.ts";
+import type { Verdict } from "../../recovery/rules.ts";
+import type { Source } from "../../recovery/source.ts";
 import type { Finding } from "../inspect.ts";
-import type { JoinSurvey, Presence } from "../joining/messages.ts";
+import type { JoinSurvey } from "../joining/messages.ts";
 import type { MemberList, Survey } from "../survey.ts";
 
 /** What a member knows without asking its peers. */
@@ -24,8 +23,6 @@ export interface DiskSituation {
   readonly hasNewForceFlag?: boolean;
   /** Set if `quorate force-new-cluster` has chosen this member. */
   readonly forceOrder?: ForceOrder | undefined;
-  /** Set if the last incarnation has met the cluster that it must follow. */
-  readonly follow?: Follow | GiveWay | undefined;
   /** The action `force` has been executed for the coming incarnation. */
   readonly hasTriedForce?: boolean;
 }
@@ -33,15 +30,25 @@ export interface DiskSituation {
 export interface Situation extends DiskSituation {
   /** An earlier round has shown that this member has run before. */
   readonly isHealing: boolean;
+  /** The fetch whose state has begun to arrive. It goes on, whatever the survey says. */
+  readonly arriving?: Fetch | undefined;
   readonly survey: Survey;
   /** Undefined without --join. */
   readonly join: JoinSurvey | undefined;
   /** Undefined if the member writes to no archive, or if this process has created the data or has run with it. */
   readonly succession?: Succession | undefined;
-  /** Set before the first start after a recovery, and while the member gives way to a sibling. */
+  /** Undefined if the rules of a recovery do not apply to this finding. */
   readonly meeting?: Meeting | undefined;
+  /** Why the member must not begin a cluster beside the one in its archive. */
+  readonly formerCluster?: string | undefined;
   /** Set if the archive has entries of this cluster that the intact log lacks. */
   readonly archivedEnd?: ArchivedEnd | undefined;
+}
+
+/** What this process and its peers have told about their data. */
+export interface Meeting {
+  readonly own: Source;
+  readonly peers: readonly Source[];
 }
 
 /** Whether the archive shows that a restore has replaced the timeline on this disk. `none` also stands for an archive that is away. */
@@ -71,10 +78,13 @@ export type Action =
       readonly isBehind: boolean;
       readonly withdrawal?: string;
       readonly archivedEnd?: ArchivedEnd | undefined;
+      /** Recovered data first records that it begins its timeline. */
+      readonly begins?: (Verdict & { readonly kind: "begin" }) | undefined;
     }
   | Retire
-  | Follow
-  | GiveWay
+  /** Marks recovered data that has never served, so that it never begins. */
+  | { readonly kind: "giveUpBirth"; readonly reason: string }
+  | Join
   /** Gives up following, and looks at the unchanged data again. */
   | { readonly kind: "reopen"; readonly reason: string }
   /** Creates the log of an initial member, or the empty log of a member that was added. */
@@ -93,7 +103,12 @@ export type Action =
   | { readonly kind: "distrust"; readonly reason: string }
   | Fetch
   /** Pauses until the next round. `readArchive` first looks whether the archive has data. */
-  | { readonly kind: "wait" | "readArchive"; readonly state: StateName; readonly reason: string }
+  | {
+      readonly kind: "wait" | "readArchive";
+      readonly state: StateName;
+      readonly reason: string;
+      readonly lacks?: number;
+    }
   /** Looks in the archive for a successor of this timeline. With `reason`, one is known, and the member waits first. */
   | { readonly kind: "checkSuccessor"; readonly historyId: string; readonly reason?: string }
   /** Ends the process. */
@@ -102,24 +117,13 @@ export type Action =
 /** Starts an incarnation that only serves backups, and marks the data so that later starts do the same. */
 export interface Retire {
   readonly kind: "retire";
-  /** Undefined unless the member has just met the cluster that stays, and knows their last shared state. */
-  readonly split?: Split | undefined;
   readonly reason: string;
+  /** The rival, unless the member has yielded before this start. */
+  readonly peer?: Source;
 }
 
-/** Begins to fetch the state of the promoted cluster. The data stays until that state has arrived. `member` belongs to that cluster. */
-export interface Follow {
-  readonly kind: "follow";
-  readonly successor: Timeline;
-  readonly member: Presence;
-}
-
-/** Like `follow`, for a sibling that answers at `url`. The member also needs a new id in that cluster. */
-export interface GiveWay {
-  readonly kind: "giveWay";
-  readonly successor: Timeline;
-  readonly url: string;
-}
+/** Begins to fetch the state of another timeline. The data stays until that state has arrived. */
+export type Join = Verdict & { readonly kind: "join"; readonly own: Source };
 
 /** Gets what is damaged or missing from the peers. `reasons` say why the other peers are no witnesses. */
 export interface Fetch {

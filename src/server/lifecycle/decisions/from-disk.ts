@@ -3,6 +3,7 @@
 import { supersededMark } from "../../datadir/files/markers.ts";
 import { memberDirOf } from "../../datadir/files/state-files.ts";
 import { errorOf, type Obstacle } from "../../datadir/start/obstacles.ts";
+import { UNNAMED } from "../../peer/timeline-claim.ts";
 import type { Intact } from "../inspect.ts";
 import type { Action, DiskSituation } from "./actions.ts";
 
@@ -27,7 +28,6 @@ export function decideFromDisk(situation: DiskSituation): Action | undefined {
     case "etcd":
       return { kind: "adopt" };
     case "unopened":
-      if (situation.follow !== undefined) return situation.follow;
       if (finding.isMarked && mayHeal)
         return { kind: "salvage", cause: "it found its data damaged or incomplete while it ran" };
       return { kind: "open" };
@@ -62,10 +62,14 @@ function forceAtStart(situation: DiskSituation, { tornForceAt, isRaisePending }:
     : healOrRefuse(situation, { kind: "tornForce", index: tornForceAt });
 }
 
-function stayRetired({ config }: DiskSituation, { isSuperseded, historyId = "" }: Intact): Action | undefined {
-  if (!isSuperseded) return undefined;
+/** Data that has never served can still join another timeline, so it goes on asking its peers. */
+function stayRetired(
+  { config }: DiskSituation,
+  { isSuperseded, isUnborn, historyId = UNNAMED }: Intact,
+): Action | undefined {
+  if (!isSuperseded || isUnborn) return undefined;
   const path = `${memberDirOf(config)}/${supersededMark(historyId)}`;
-  return { kind: "retire", reason: `it has met the promoted or recovered cluster, as the file ${path} shows` };
+  return { kind: "retire", reason: `it has yielded to another cluster, as the file ${path} shows` };
 }
 
 function healCorruptStore({ mayHeal }: DiskSituation, { isNamedCorrupt }: Intact): Action | undefined {

@@ -1,28 +1,32 @@
 /** Whether a member runs with its intact data. It does unless a rule objects, so it can start while all its peers are down. */
+
 import { type MemberRecord, roleVersion } from "../../../../storage/stored-json.ts";
 import { hexId } from "../../../api/ids.ts";
 import { rollBackAdvice } from "../../archive/archived-end.ts";
 import { HEAL_ADVICE } from "../../datadir/files/damaged-data.ts";
-import { asTimeline } from "../../datadir/timeline/timeline-file.ts";
 import type { Identity, Intact } from "../inspect.ts";
 import { isAt, isSameCluster, presencesIn, twinRefusal } from "../joining/presences.ts";
 import { conflictWith, type MemberList, type Survey } from "../survey.ts";
 import { type Action, refuse, type Situation, waitFor } from "./actions.ts";
-import { isSupersededBy } from "./follow-or-retire.ts";
+import { objectionOfRules, verdictIn } from "./recovery-actions.ts";
 
 export function withData(situation: Situation, data: Intact): Action {
+  const verdict = verdictIn(situation);
   const objection =
     refuseClone(situation, data) ??
-    refuseDataOfOtherCluster(situation, data) ??
     refuseSettingsOfOtherMember(situation, data) ??
     stopOutdatedOnlyVoter(situation, data) ??
+    objectionOfRules(situation, verdict) ??
     holdReplacedTimeline(situation, data) ??
     holdRolledBackOnlyVoter(situation, data) ??
     listenBeforeLeadingAlone(situation, data);
   if (objection !== undefined) return objection;
-  if (isLeftBehind(situation, data)) return { kind: "run", isBehind: true };
-  const { archivedEnd } = situation;
-  return { kind: "run", isBehind: archivedEnd !== undefined, archivedEnd };
+  const { survey, archivedEnd, formerCluster } = situation;
+  if (formerCluster !== undefined) return waitFor(formerCluster);
+  // The cluster has grown without this member. Such members may be a majority of their old list, and must elect no leader.
+  if (grownLists(survey, data).length > 0) return { kind: "run", isBehind: true };
+  const run = { kind: "run", isBehind: archivedEnd !== undefined, archivedEnd } as const;
+  return verdict.kind === "begin" ? { ...run, begins: verdict } : run;
 }
 
 /** Two processes with one member id could vote twice. A member also must not take the name of another one that runs. */
@@ -55,34 +59,6 @@ export function refuseSettingsOfOtherMember({ config, survey }: Situation, data:
     `the data in ${config.dataDir} belongs to ${own.name}, but the settings seem to be those of ${other.name || hexId(other.id)} at ` +
       `${other.peerURLs.join()}: start it with the settings of ${own.name}, or with its own disk. If the data is a copy, run \`quorate heal\` with ` +
       "these settings. To rename the member, choose a name and a peer URL that no other member has; nothing was changed",
-  );
-}
-
-/** The initial members run another cluster, which has a member at this address. Its clients must not get the data of a wrong disk here. */
-function refuseDataOfOtherCluster({ config, join }: Situation, data: Intact): Action | undefined {
-  const listed = ownRecord(data);
-  const hasMoved = listed !== undefined && !isAt({ urls: listed.peerURLs }, config.advertisePeerUrls);
-  const couldServe = data.isOnlyVoter || hasMoved;
-  if (!couldServe) return undefined;
-  const initialMembers = presencesIn(join?.answers).filter((other) => isAt(other, config.join?.founders ?? []));
-  const other = initialMembers.find(({ view, urls }) => {
-    if (view?.leaderId === undefined || isSameCluster(view, clusterOf(data))) return false;
-    // The cluster that a recovery has replaced stops when it meets this member (whether-a-rival-serves.ts).
-    if (isAt({ urls }, data.replacedUrls ?? [])) return false;
-    // The old site may still run after a failover. It stops when it meets this member.
-    if (
-      data.promotion !== undefined &&
-      isSupersededBy({ ...view, promotion: asTimeline(view.promotion) }, data.promotion)
-    )
-      return false;
-    return view.records.some((record) => isAt(record, config.advertisePeerUrls));
-  });
-  if (other === undefined) return undefined;
-  const what = data.isOnlyVoter ? "is a cluster of its own" : `is that of the member at ${listed?.peerURLs.join()}`;
-  return refuse(
-    `the data in ${config.dataDir} ${what}, but ${other.name} at ${other.urls.join()} runs another cluster with a member ` +
-      "at this peer URL: to join that cluster, run `quorate heal` with the settings of this member; to keep the data, stop " +
-      "that cluster; nothing was changed",
   );
 }
 
@@ -143,12 +119,6 @@ function listenBeforeLeadingAlone({ survey, join }: Situation, { isOnlyVoter }: 
     return waitFor("it is the only voter in its data, and a peer that is starting may know more");
   if (join?.hasListened === false) return waitFor("it listens for members that its data may not have", "opening");
   return undefined;
-}
-
-/** The cluster has grown or was forced without this member. Such members may be a majority of their old list, and must elect no leader. */
-function isLeftBehind({ survey }: Situation, data: Intact): boolean {
-  const isForcedOut = !data.isOnlyVoter && survey.lists.some(({ hasForcedOut }) => hasForcedOut);
-  return isForcedOut || grownLists(survey, data).length > 0;
 }
 
 /** The member lists of the same timeline that show an addition or a change of a role which this member's log lacks. */

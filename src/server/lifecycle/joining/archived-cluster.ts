@@ -1,4 +1,5 @@
 /** Keeps empty initial members from starting an empty cluster while their archive has the data, and restores that. */
+
 import { must } from "../../../../raft/assert.ts";
 import { messageOf } from "../../../../storage/is-error.ts";
 import { createProgress } from "../../../platform/logging/progress.ts";
@@ -8,6 +9,7 @@ import { type Life, LifeWatch } from "../../archive/life.ts";
 import { openTimelines, readOverview } from "../../archive/overview.ts";
 import { probe } from "../../archive/probe.ts";
 import { asOnlyInitialMember } from "../../datadir/start/initial-members.ts";
+import { configuredVoters } from "../../recovery/describe.ts";
 import { restoreArchive } from "../../recovery/restore/restore-archive.ts";
 import type { LoopDeps } from "../host.ts";
 import type { ArchiveFinding } from "./messages.ts";
@@ -97,6 +99,8 @@ export class ArchivedCluster {
     if (env.now() < this.#failure.until) return (await this.look()) ?? this.#failure.reason;
     if (this.#doubt !== undefined) return (await this.look()) ?? "the archive has changed";
     const config = asOnlyInitialMember(this.#deps.config);
+    // All initial members are empty, and offer their machines.
+    const ancestry = { voters: configuredVoters(this.#deps.config), ignoresList: true };
     const confirm = async (): Promise<void> => {
       const doubt = config.archive?.isReadOnly ? undefined : await this.#read();
       if (doubt !== undefined) throw new Error(doubt);
@@ -113,7 +117,7 @@ export class ArchivedCluster {
       const deps = { ...this.#deps, config, signal, confirm, progress, wallClock: env.wallClock };
       const { revision, keys, alarms } = await restoreArchive(
         { pointInTime: NEWEST },
-        { ...deps, mayHaveOtherFiles: true },
+        { ...deps, mayHaveOtherFiles: true, ancestry },
       );
       log.warn(
         { archive: archive.url, revision, keys, alarms },

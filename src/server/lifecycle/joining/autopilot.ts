@@ -15,8 +15,6 @@ import { becomeVoter } from "../../member/cluster/self-promotion.ts";
 import { isNamedCorrupt } from "../../member/upkeep/corruption-alarm.ts";
 import type { Part } from "../../replication/part.ts";
 import type { Replicator } from "../../replication/replicator.ts";
-import type { Follow, Retire } from "../decisions/actions.ts";
-import { afterMeeting } from "../decisions/follow-or-retire.ts";
 import { VoterChange } from "../sites/voter-change.ts";
 import { MAX_URLS } from "../survey.ts";
 import type { Channel } from "./channel.ts";
@@ -49,8 +47,6 @@ const TURN_MS = 20_000;
 interface Events {
   readonly onFatal: (error: unknown) => void;
   readonly onForce: (order: ForceRequest) => void;
-  /** This member has met the cluster to which its replicas were promoted. */
-  readonly onSuperseded: (action: Follow | Retire) => void;
 }
 
 /**
@@ -58,7 +54,7 @@ interface Events {
  *
  * - `becomeVoter` promotes this member if it is a learner, and no replica.
  * - `#updateAddress` gets a new peer URL of this member into the member list.
- * - `#callMissing` tells members that have lost their data that the cluster exists, and notices a failover of the replicas.
+ * - `#callMissing` tells members that have lost their data that the cluster exists.
  * - `#yieldToCopy` ends this process if a clone has taken its place.
  * - `Shrinking` removes the members beyond --cluster-size.
  * - `serve` admits other processes (join-handler.ts).
@@ -236,19 +232,10 @@ export class Autopilot implements Part {
     // that is not needed, because the other initial members cannot bootstrap a cluster without it.
     if (!records.some((record) => isAt(record, founders))) urls.push(...founders);
     // An empty initial member listens for only one election timeout, so the next calls must not wait for one that hangs.
-    for (const url of [...new Set(urls)].slice(0, MAX_URLS)) this.#call(url).catch(this.#events.onFatal);
+    const timeoutMs = CALL_ELECTIONS * this.#replicator.config.electionMs;
+    for (const url of [...new Set(urls)].slice(0, MAX_URLS))
+      this.#context.channel.ask(url, {}, timeoutMs).catch(this.#events.onFatal);
     return false;
-  }
-
-  async #call(url: string): Promise<void> {
-    const reply = await this.#context.channel.ask(url, {}, CALL_ELECTIONS * this.#replicator.config.electionMs);
-    if (reply instanceof NoReply || !this.#isMember) return;
-    const { historyId, promotion, memberId, records } = this.view();
-    if (!records.some(({ urls }) => urls.includes(url))) return;
-    const { hasReplicaRole, config } = this.#replicator;
-    const replicaId = hasReplicaRole ? memberId : undefined;
-    const action = afterMeeting({ historyId, promotion, replicaId, urls: config.advertisePeerUrls }, reply.from);
-    if (action !== undefined) this.#events.onSuperseded(action);
   }
 
   /**

@@ -62,12 +62,13 @@ async function admit(context: JoinContext, applicant: Presence, reachedAt: strin
   );
   // If most members have moved, they can commit their new addresses only after they have found each other.
   if (view !== undefined && former !== undefined && !isHeld) replicator.reroute(idOf(former.id), urls);
-  const joinsAsReplica = application.asReplica || (await returnsToStandby(channel, ownView(), applicant));
+  const joinsAsReplica =
+    !membership.isAwaited(urls) && (application.asReplica || (await returnsToStandby(channel, ownView(), applicant)));
   if (joinsAsReplica === undefined)
     return { refusal: `${replicator.config.name} reaches too few voters to tell whether ${name} returns as a replica` };
   await replicator.reads.barrier(timely(replicator));
   const wanted = { ...application, asReplica: joinsAsReplica };
-  const change = decideRecord(ownView().records, applicant, wanted, replicator.config.maxLearners);
+  const change = decideRecord(ownView().records, applicant, wanted, membership.maxLearners);
   if (change.kind === "refuse") return { refusal: change.reason };
   if (isTooOld(applicant)) return { refusal: `${name} ${TOO_OLD}` };
   const asReplica = change.kind === "add" ? joinsAsReplica : change.record.role === "replica";
@@ -88,6 +89,9 @@ async function admit(context: JoinContext, applicant: Presence, reachedAt: strin
       replicator.log.info(fields, "a member has a new address");
       return { recordId: record.id };
     }
+    // A member that has been removed counts for the birth as if it had been a voter.
+    if (membership.isAwaited(record.urls))
+      return { refusal: `the recovered cluster waits for ${name} at ${record.urls.join()}` };
     await membership.remove(idOf(record.id), timely(replicator));
     replicator.log.warn(fields, "removed a member whose name an empty one at another address has taken");
   }

@@ -242,6 +242,7 @@ export const joinRequestSchema = objectOf<JoinRequest>({
       keepsRoles: v.optional(v.boolean()),
       archived: v.optional(timelinePointSchema),
       knownRevision: v.optional(count),
+      answering: v.optional(listOf(v.string())),
     }),
   ),
 });

@@ -44,6 +44,8 @@ export class ClusterKeeper implements Part {
   readonly ready = new Promise<void>((resolve) => {
     this.#setReady = resolve;
   });
+  /** Resolves after `ready`, when the timeline may take writes. */
+  readonly born = this.ready.then(() => this.timeline.awaitBirth());
 
   constructor(
     replicator: Replicator,
@@ -78,6 +80,7 @@ export class ClusterKeeper implements Part {
       propose: (change, callLimits) =>
         promised((waiter) => replicator.proposals.proposeConfChange(change, callLimits, waiter)),
       maxLearners: config.maxLearners,
+      timeline,
       hasAlarm: (id) => machine.alarms.list(AlarmType.NONE).some(({ memberID }) => memberID === id),
       strict: config.strictReconfigCheck,
       requestTimeoutMs: requestTimeoutMs(config),
@@ -104,6 +107,7 @@ export class ClusterKeeper implements Part {
       () => warnOfOtherLimit(config.maxLearners, machine.cluster, log),
       () => undefined,
     );
+    this.born.catch(() => undefined);
     this.#setReady(published);
   }
 

@@ -10,6 +10,7 @@ import { ApiError, Code, errors } from "../../../api/errors.ts";
 import { addedMemberIdOf } from "../../../api/ids.ts";
 import type { Observer } from "../../../platform/metrics/observer.ts";
 import { MAX_REPLICAS } from "../../config/join.ts";
+import { firstIdAt, overlap } from "../../datadir/timeline/birth.ts";
 import { askWithin, type UntimedQuestion } from "../../peer/question.ts";
 import type { PeerTransport } from "../../peer/transport.ts";
 import { waitUntilApplied } from "../../replication/applied-wait.ts";
@@ -18,6 +19,7 @@ import type { Replicator } from "../../replication/replicator.ts";
 import { listedMember } from "../../state/cluster.ts";
 import type { Applied, Cluster } from "../../state/machine.ts";
 import { tokenOf } from "../auth/access-control.ts";
+import type { TimelineKeeper } from "../timeline/timeline-keeper.ts";
 import { refusalOfAdd, refusalOfPromotion, refusalOfRemoval, type View } from "./reconfiguration.ts";
 
 export interface MembershipDeps extends Pick<Replicator, "env" | "scope" | "memberId" | "raft"> {
@@ -29,6 +31,7 @@ export interface MembershipDeps extends Pick<Replicator, "env" | "scope" | "memb
   readonly leadership: Pick<Leadership, "handOver" | "askForLeadership">;
   readonly propose: (change: Omit<ConfChange, "id">, limits: CallLimits) => Promise<Applied>;
   readonly maxLearners: number;
+  readonly timeline?: Pick<TimelineKeeper, "recovered" | "isUnborn">;
   readonly hasAlarm: (id: bigint) => boolean;
   /** --strict-reconfig-check */
   readonly strict: boolean;
@@ -101,8 +104,7 @@ export class Membership {
   /** `peerURLs` must come from `memberUrls`. The header of the response is not set. */
   add(peerURLs: readonly string[], isLearner: boolean, limits: CallLimits): Promise<MemberAddResponse> {
     return this.#inTurn(limits, async () => {
-      const { env } = this.#deps;
-      const id = addedMemberIdOf(peerURLs, env.wallClock());
+      const id = this.#newId(peerURLs);
       const member = { id, name: "", peerURLs, clientURLs: [], role: isLearner ? "learner" : "voter" } as const;
       const context = isLearner ? learnerJson(member, this.#learnerLimit) : memberJson(member);
       const { ConfChangeAddNode, ConfChangeAddLearnerNode } = ConfChangeType;
@@ -119,7 +121,7 @@ export class Membership {
     limits: CallLimits,
   ): Promise<bigint> {
     return this.#inTurn(limits, async () => {
-      const id = addedMemberIdOf(peerURLs, this.#deps.env.wallClock());
+      const id = this.#newId(peerURLs);
       const member = { id, name, peerURLs, clientURLs: [], role };
       const context = role === "replica" ? memberJson(member) : learnerJson(member, this.#learnerLimit);
       const type = role === "replica" ? ConfChangeType.ConfChangeAddReplica : ConfChangeType.ConfChangeAddLearnerNode;
@@ -194,13 +196,36 @@ export class Membership {
     }
   }
 
+  /** Whether the birth of the timeline waits for a voter at these URLs. */
+  isAwaited(peerURLs: readonly string[]): boolean {
+    return this.#awaited.some(({ urls }) => overlap(urls, peerURLs));
+  }
+
+  /** No client can remove a learner before the birth, so one that fails must not keep the other machines out. */
+  get maxLearners(): number {
+    return Math.max(this.#deps.maxLearners, this.#awaited.length);
+  }
+
+  get #awaited() {
+    const { timeline } = this.#deps;
+    return (timeline?.isUnborn && timeline.recovered?.birth.replaces) || [];
+  }
+
+  #newId(peerURLs: readonly string[]): bigint {
+    const { env, cluster, timeline } = this.#deps;
+    const [recovered, [url]] = [timeline?.recovered, peerURLs];
+    const first = recovered && url !== undefined ? firstIdAt(recovered.id, url) : undefined;
+    const isFree = first !== undefined && cluster.member(first) === undefined && !cluster.isRemoved(first);
+    return isFree ? first : addedMemberIdOf(peerURLs, env.wallClock());
+  }
+
   get #replicaCount(): number {
     return this.#deps.cluster.members().filter(({ role }) => role === "replica").length;
   }
 
   /** The state machine counts replicas as learners, but --max-learners does not. */
   get #learnerLimit(): number {
-    return this.#deps.maxLearners + this.#replicaCount;
+    return this.maxLearners + this.#replicaCount;
   }
 
   #promote(id: bigint, limits: CallLimits, isExtra: boolean): Promise<readonly Member[]> {

@@ -39,7 +39,7 @@ export async function becomeVoter(
   });
 }
 
-/** For a member that is ready. Without --join, only the marker tells it from a learner that an operator has added. */
+/** For a member that has announced itself. Without --join, only the marker tells it from a learner that an operator has added. */
 export async function promoteIfMarked(replicator: Replicator, cluster: ClusterKeeper, disk: Disk): Promise<void> {
   const { config, scope } = replicator;
   if (!(await hasMark(disk, config, MARKS.joinsAsVoter))) return;

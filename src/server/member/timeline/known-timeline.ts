@@ -28,6 +28,10 @@ export class KnownTimeline implements PeerTimeline {
     return this.#record.candidate;
   }
 
+  get record(): TimelineRecord {
+    return this.#record;
+  }
+
   get claim(): string {
     return this.timeline?.id ?? (this.candidate === undefined ? UNNAMED : NEW);
   }
@@ -35,8 +39,9 @@ export class KnownTimeline implements PeerTimeline {
   /** Undefined is the timeline of a cluster that has no id yet. Has no effect on a member that has an id. */
   accept(timeline: Timeline | undefined): void {
     if (this.timeline !== undefined || (timeline === undefined && this.candidate === undefined)) return;
-    // The log entry with the id lacks the record of the recovery.
-    this.#record = { history: timeline?.id === this.candidate?.id ? this.candidate : timeline };
+    // The log entry with the id lacks the birth. Members that were restored together have recorded the same one.
+    const birth = timeline?.birth ?? this.candidate?.birth;
+    this.#record = { history: timeline && birth ? { ...timeline, birth } : timeline };
     if (timeline !== undefined) {
       this.#deps.log.info({ "history-id": timeline.id, origin: timeline.origin }, "learned the timeline id");
     }

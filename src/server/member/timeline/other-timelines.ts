@@ -2,7 +2,7 @@ import { hexId } from "../../../api/ids.ts";
 import { TIMELINE_ADVICE, timelineText } from "../../datadir/timeline/timeline-text.ts";
 import { isTimelineId } from "../../peer/timeline-claim.ts";
 import type { Replicator } from "../../replication/replicator.ts";
-import type { Report } from "./report.ts";
+import type { TimelineReport } from "./report.ts";
 
 /** A member of the same timeline learns the id within this many election timeouts. */
 const LEARNING_ELECTIONS = 3;
@@ -12,7 +12,7 @@ const LOG_AGAIN_MS = 10_000;
 /** Senders choose their ids. */
 const MAX_PEERS = 64;
 
-export type Summary = Pick<Report, "claim" | "history" | "revision" | "keys">;
+export type Summary = Pick<TimelineReport, "claim" | "history" | "revision" | "keys">;
 
 interface Peer {
   readonly since: number;

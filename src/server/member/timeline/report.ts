@@ -20,16 +20,16 @@ const SPAN = 8;
 const SAMPLE_BYTES = 1 << 20;
 
 const STANDINGS = ["unknown", "removed", "not started", "has run"] as const;
-export type Standing = (typeof STANDINGS)[number];
+export type Listing = (typeof STANDINGS)[number];
 
 /** The checksum of an empty entry is 0. */
 export type Fingerprint = readonly [index: number, term: number, checksum: number];
 
-export interface Report extends Position {
+export interface TimelineReport extends Position {
   readonly claim: string;
   readonly history: Timeline | undefined;
   /** What the timeline says about the member that has asked. */
-  readonly standing: Standing;
+  readonly standing: Listing;
   readonly entries: readonly Fingerprint[];
   /** The applied entry that is nearest to the index of the question. */
   readonly point?: Restored["before"] | undefined;
@@ -45,7 +45,7 @@ export interface Report extends Position {
   readonly hasSeenLeader?: boolean | undefined;
 }
 
-export function standingOf({ machine: { cluster }, raft }: Replicator, id: bigint): Standing {
+export function standingOf({ machine: { cluster }, raft }: Replicator, id: bigint): Listing {
   if (cluster.isRemoved(id)) return "removed";
   const member = withAnnounced(cluster.members(), () => unappliedMarked(raft))?.find((each) => each.id === id);
   if (member === undefined) return "unknown";
@@ -68,7 +68,11 @@ export async function sampleLog({ machine, raft }: Replicator, wal: Wal, around:
 }
 
 /** Returns undefined if the log does not have this entry. */
-export async function pointOf({ raft: { log } }: Replicator, wal: Wal, index: number): Promise<Report["point"]> {
+export async function pointOf(
+  { raft: { log } }: Replicator,
+  wal: Wal,
+  index: number,
+): Promise<TimelineReport["point"]> {
   const term = termAt(log, index);
   if (term !== undefined) return { index, term, digest: digestAt(log, index) };
   const entry = index > log.applied ? undefined : (await readIntact(wal, index, index))[0];
@@ -89,7 +93,7 @@ export function parseQuestion(body: Buffer): { readonly from: bigint; readonly i
   return from === undefined ? undefined : { from: BigInt(from), index: Number(index) };
 }
 
-export const TIMELINE: Question<Report> = {
+export const TIMELINE: Question<TimelineReport> = {
   method: "GET",
   path: TIMELINE_PATH,
   timeoutMs: (electionMs) => requestTimeoutMs({ electionMs }),
@@ -103,7 +107,7 @@ export async function askForReport(replicator: Replicator, peer: bigint, index: 
   return answerIn(await ask(replicator, peer, TIMELINE, { body, timeoutMs }));
 }
 
-function asReport(answer: Report): Report | undefined {
+function asReport(answer: TimelineReport): TimelineReport | undefined {
   const { claim, standing, entries, index, revision, keys } = answer;
   const { point, before, voter, roleChanges, end, hasSeenLeader } = answer;
   const timeline = asTimeline(answer.history);

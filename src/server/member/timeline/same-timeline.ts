@@ -1,6 +1,6 @@
 /** Decides whether a member without a timeline id belongs to the timeline of a peer. Pure. */
 import { NEW } from "../../peer/timeline-claim.ts";
-import type { Fingerprint, Report } from "./report.ts";
+import type { Fingerprint, TimelineReport } from "./report.ts";
 
 export interface OwnFacts {
   /** The id that this member proposes as the first leader. Undefined unless it is new. */
@@ -14,7 +14,7 @@ export interface OwnFacts {
 }
 
 /** False is not final: the peer may be behind, and the member asks again. */
-export function isSameTimeline(own: OwnFacts, peer: Report): boolean {
+export function isSameTimeline(own: OwnFacts, peer: TimelineReport): boolean {
   const { claim, standing } = peer;
   if (claim === NEW) return false;
   // The others can commit the announcement of a leader before it is on that leader's disk.
@@ -32,7 +32,7 @@ export function isSameTimeline(own: OwnFacts, peer: Report): boolean {
 }
 
 /** A removed member gets no more entries, so its log may never prove its timeline. It stops without the id, and keeps its data. */
-export function isRemovedBy(own: OwnFacts, peer: Report): boolean {
+export function isRemovedBy(own: OwnFacts, peer: TimelineReport): boolean {
   const mayBeSame = peer.history?.origin !== "forced" && compareLogs(own, peer) !== false;
   return peer.standing === "removed" && mayBeSame && !own.followsAnother;
 }
@@ -41,7 +41,7 @@ export function isRemovedBy(own: OwnFacts, peer: Report): boolean {
  * Commands contain unique request ids, so one equal command shows a common origin. Empty entries and the bootstrap entries of
  * term 1 are equal in all timelines. Returns undefined if the logs show nothing.
  */
-export function compareLogs(own: Pick<OwnFacts, "index" | "entries">, peer: Report): boolean | undefined {
+export function compareLogs(own: Pick<OwnFacts, "index" | "entries">, peer: TimelineReport): boolean | undefined {
   const committed = Math.min(own.index, peer.index);
   let isSame: true | undefined;
   for (const [index, term, checksum] of own.entries) {

@@ -5,8 +5,9 @@ import { ApiError, errors } from "../../../api/errors.ts";
 import { hexId } from "../../../api/ids.ts";
 import { QuietLog } from "../../../platform/logging/quiet-log.ts";
 import type { MemberData } from "../../datadir/start/member-data.ts";
+import { missingVoters, type Recovered } from "../../datadir/timeline/birth.ts";
 import { drawTimeline } from "../../datadir/timeline/own-timeline.ts";
-import { asTimeline, type Timeline } from "../../datadir/timeline/timeline-file.ts";
+import { asTimeline, type Timeline, type TimelineRecord } from "../../datadir/timeline/timeline-file.ts";
 import { clientKeyCount } from "../../datadir/timeline/timeline-text.ts";
 import { mayExchange, NEW, UNNAMED } from "../../peer/timeline-claim.ts";
 import type { PeerHttpAnswer } from "../../peer/transport.ts";
@@ -28,9 +29,9 @@ import {
   endOfLog,
   parseQuestion,
   pointOf,
-  type Report,
   sampleLog,
   standingOf,
+  type TimelineReport,
 } from "./report.ts";
 import { isRemovedBy, isSameTimeline } from "./same-timeline.ts";
 
@@ -53,6 +54,7 @@ export class TimelineKeeper implements Part {
   readonly #quietLog: QuietLog;
   /** A proposal with an unknown outcome is repeated with the same id. */
   #upgraded: Timeline | undefined;
+  #isBorn = false;
   /** Wakes `announce` when this member has accepted a timeline. */
   readonly #announcing: Scope;
 
@@ -69,10 +71,33 @@ export class TimelineKeeper implements Part {
     this.others = new OtherTimelines(replicator);
   }
 
-  get summary(): Summary & Pick<Report, "index"> {
+  get summary(): Summary & Pick<TimelineReport, "index"> {
     const { machine } = this.#replicator;
     const { claim, timeline: history } = this.#known;
     return { claim, history, ...positionOf(machine), keys: clientKeyCount(machine.mvcc) };
+  }
+
+  get record(): TimelineRecord {
+    return this.#known.record;
+  }
+
+  /** Undefined unless a recovery has begun the timeline. */
+  get recovered(): Recovered | undefined {
+    const { id = "", birth } = this.#known.timeline ?? this.#known.candidate ?? {};
+    return birth && { id, birth };
+  }
+
+  /** Whether the timeline is recovered, and lacks voters for its first write (src/server/recovery/rules.ts). */
+  get isUnborn(): boolean {
+    const recovered = this.#isBorn ? undefined : this.recovered;
+    if (recovered === undefined) return false;
+    this.#isBorn = missingVoters(recovered, this.#replicator.machine.cluster) === 0;
+    return !this.#isBorn;
+  }
+
+  /** Rejects if the member stops first. */
+  async awaitBirth(): Promise<void> {
+    while (this.isUnborn) await this.#replicator.scope.sleepOrThrow(this.#replicator.config.heartbeatMs);
   }
 
   start(): void {
@@ -130,7 +155,17 @@ export class TimelineKeeper implements Part {
       return { status: 503, body: "the timeline is not on disk\n" };
     const { hasSeenLeader } = this.firstElection;
     const end = endOfLog(this.#replicator);
-    const report: Report = { ...summary, standing, entries, point, before, voter, roleChanges, end, hasSeenLeader };
+    const report: TimelineReport = {
+      ...summary,
+      standing,
+      entries,
+      point,
+      before,
+      voter,
+      roleChanges,
+      end,
+      hasSeenLeader,
+    };
     return { status: 200, contentType: "application/json", body: JSON.stringify(report) };
   }
 
@@ -199,7 +234,7 @@ export class TimelineKeeper implements Part {
     else this.others.reported(peer, report, this.summary);
   }
 
-  #sample(index: number): Promise<Report["entries"]> {
+  #sample(index: number): Promise<TimelineReport["entries"]> {
     return sampleLog(this.#replicator, this.#data.wal, Math.min(index, this.#replicator.machine.appliedIndex));
   }
 

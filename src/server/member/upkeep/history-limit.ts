@@ -11,7 +11,7 @@ import {
   COMPACT_SHARE,
   CROWDED_SHARE,
   canHelp,
-  type Plan,
+  type HistoryPlan,
   planFor,
   QUOTAS,
   type QuotaName,
@@ -303,7 +303,7 @@ export class HistoryLimit {
   }
 
   /** The plan of the quota that needs the larger compaction. */
-  #plan(survey: Survey, wantedBytes: number | undefined): Plan & { readonly name: QuotaName } {
+  #plan(survey: Survey, wantedBytes: number | undefined): HistoryPlan & { readonly name: QuotaName } {
     const { limits, isLeader, hasOwnAlarm } = this.#deps;
     const situation = {
       isLeader: isLeader(),

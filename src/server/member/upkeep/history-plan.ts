@@ -46,7 +46,7 @@ export interface Situation {
   readonly disarmShare: number | undefined;
 }
 
-export interface Plan {
+export interface HistoryPlan {
   /** Undefined if no compaction is due. */
   readonly revision: number | undefined;
   /** The compaction keeps much less history than fits. */
@@ -60,10 +60,15 @@ export function canHelp({ quota, used, history, wanted }: Usage): boolean {
   return used - history + wanted < FULL_SHARE * quota;
 }
 
-export function planFor(name: QuotaName, usage: Usage, gains: readonly CompactionGain[], situation: Situation): Plan {
+export function planFor(
+  name: QuotaName,
+  usage: Usage,
+  gains: readonly CompactionGain[],
+  situation: Situation,
+): HistoryPlan {
   const { quota, used, history, wanted } = usage;
   const { isLeader, isUrgent, disarmShare = 0 } = situation;
-  const wait = (dueShare: number): Plan => ({ revision: undefined, isLeap: false, dueShare });
+  const wait = (dueShare: number): HistoryPlan => ({ revision: undefined, isLeap: false, dueShare });
   if (!canHelp(usage)) return wait(Number.POSITIVE_INFINITY);
   const current = (used - history + wanted) / quota;
   // However large the current data is, the history gets half of the rest. Watchers need it.

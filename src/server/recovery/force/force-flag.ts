@@ -7,7 +7,9 @@
  * 2. The other members are away for some seconds.
  * 3. The member continues alone, without their latest writes.
  */
+
 import { messageOf } from "../../../../storage/is-error.ts";
+import { hexId } from "../../../api/ids.ts";
 import { endOfTimeline } from "../../archive/lineage.ts";
 import { type Overview, readOverview } from "../../archive/overview.ts";
 import type { Config } from "../../config/config.ts";
@@ -17,8 +19,10 @@ import type { MemberData } from "../../datadir/start/member-data.ts";
 import { tornEntry } from "../../datadir/start/torn-force.ts";
 import { pendingRaise } from "../../datadir/timeline/forced-raise.ts";
 import { withTimeout } from "../../replication/timers.ts";
+import { listedMembers } from "../describe.ts";
+import { serves } from "../rules.ts";
 import { type Source, sourceText } from "../source.ts";
-import { highestKnownRevision, listedMembers, surveyPatiently } from "../survey.ts";
+import { highestKnownRevision, surveyPatiently } from "../survey.ts";
 import { type AppendDeps, appendArchived, laterBranches } from "./archived-writes.ts";
 import { ASK_MS, type ForceDeps, forceNewCluster, isAlone, isInPlace, QuorumError } from "./force-new-cluster.ts";
 
@@ -70,7 +74,10 @@ export async function followFlag(deps: FlagDeps, opened: MemberData): Promise<Me
   const peers = await surveyPatiently(config, own, patience, deps);
   for (const peer of peers) say(`Found: ${sourceText(peer)}.`);
   try {
-    const led = peers.find(({ hasLeader }) => hasLeader);
+    // An etcd with another cluster id may be any cluster at a wrong address.
+    const led = peers
+      .filter(serves)
+      .find(({ kind, clusterId }) => kind !== "unknown" || clusterId === hexId(opened.clusterId));
     if (led !== undefined) throw new QuorumError(`${led.name} has a leader`);
     const knownRevision = highestKnownRevision(peers, overview);
     return await forceNewCluster(config, deps, opened, { knownRevision, isFromFlag: true });

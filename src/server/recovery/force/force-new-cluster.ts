@@ -46,13 +46,14 @@ import { askMembers, type JoinDeps } from "../../datadir/start/join.ts";
 import type { MemberData } from "../../datadir/start/member-data.ts";
 import { membersAfter, membershipsOf, notOutdated } from "../../datadir/start/members-ahead.ts";
 import { TERM_LEAP, tornEntry } from "../../datadir/start/torn-force.ts";
+import { type Birth, votersReplacedBy, withWords } from "../../datadir/timeline/birth.ts";
 import { descentOf, type TimelinePoint } from "../../datadir/timeline/descent.ts";
 import { pendingRaise, type RaiseDeps, raiseRevision, writeRaiseMark } from "../../datadir/timeline/forced-raise.ts";
 import { drawTimeline, writeOwnTimeline } from "../../datadir/timeline/own-timeline.ts";
 import { MAX_RAISABLE } from "../../datadir/timeline/raised-revision.ts";
-import { recoveryOf, sourceIdOf } from "../../datadir/timeline/recovery.ts";
-import { MAX_SUPERSEDED, type Timeline, writeTimelineFile } from "../../datadir/timeline/timeline-file.ts";
+import { MAX_SUPERSEDED, writeTimelineFile } from "../../datadir/timeline/timeline-file.ts";
 import type { Cluster } from "../../state/machine.ts";
+import { configuredVoters } from "../describe.ts";
 
 export const ASK_MS = 2_000;
 
@@ -65,6 +66,8 @@ export interface ForceOrder {
   readonly keepsRoles?: boolean | undefined;
   /** The member first completes its log from the archive, up to this entry. */
   readonly archived?: TimelinePoint | undefined;
+  /** The peer URLs that have answered the command. The operator has declared the other voters lost. */
+  readonly answering?: readonly string[] | undefined;
 }
 
 interface Order extends ForceOrder {
@@ -150,7 +153,9 @@ async function removeOthers(config: Config, deps: ForceDeps, opened: MemberData,
   const hardState: HardState = { term, vote: memberId, commit: end.index + entries.length };
   const isFromFlag = order === undefined ? config.forceNewCluster : order.isFromFlag;
   const drawn = drawTimeline(deps.env, "forced", former && descentOf(former, end.index, !isFromFlag));
-  const timeline = supersedes ? { ...drawn, supersedes } : { ...drawn, ...ifInPlace(config, opened, cluster) };
+  const birth = birthOf(config, opened, cluster, order);
+  // A failover begins at once, because its replicas can only follow a leader.
+  const timeline = supersedes ? { ...drawn, supersedes, birth: { ...birth, needs: 0 } } : { ...drawn, birth };
   deps.log.warn(
     {
       "member-id": hexId(memberId),
@@ -203,16 +208,16 @@ function keepAdvice({ join }: Config): string {
   return `To continue with revisions and fencing tokens that clients may have seen before, run ${command}`;
 }
 
-/** The record by which members that were forced or restored too find this one. A copy at another address must not meet them. */
-function ifInPlace(config: Config, opened: MemberData, cluster: Cluster): Pick<Timeline, "recovery"> {
-  if (!isInPlace(config, opened)) return {};
-  const { timeline, clusterId, machine } = opened;
-  const earlier = timeline.history?.recovery;
-  const kinship = {
-    sources: [sourceIdOf(timeline.history, hexId(clusterId)), ...(earlier?.sources ?? [])],
-    peers: [...cluster.members().flatMap(({ peerURLs }) => peerURLs), ...(earlier?.peers ?? [])],
-  };
-  return { recovery: recoveryOf(kinship, machine.mvcc.currentRevision, machine) };
+function birthOf(config: Config, opened: MemberData, cluster: Cluster, order: Order | undefined): Birth {
+  const { history } = opened.timeline;
+  // The first attempt has stored its timeline before the torn entries.
+  if (order === undefined && history?.birth && tornEntry(config, opened)) return history.birth;
+  const listed = isInPlace(config, opened) ? votersReplacedBy(cluster.members(), config.advertisePeerUrls) : [];
+  const voters = listed.length > 0 ? listed : configuredVoters(config);
+  const isAlone = order === undefined || order.isFromFlag === true;
+  const replaces = isAlone ? voters : withWords(voters, [...config.advertisePeerUrls, ...(order.answering ?? [])]);
+  const revision = opened.machine.mvcc.currentRevision;
+  return { source: history?.id, replaces, isAlone, formerRevision: revision, revision };
 }
 
 /** The timelines whose members must stop when they meet the forced cluster. Undefined unless this is a failover. */

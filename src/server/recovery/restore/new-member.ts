@@ -11,6 +11,7 @@
 
 import { posix } from "node:path";
 import { AlarmType } from "../../../../proto/generated/etcdserverpb.ts";
+import { majority } from "../../../../raft/quorum.ts";
 import type { Backend, BackendSnapshot, Bucket } from "../../../../storage/backend.ts";
 import type { Disk } from "../../../../storage/disk/disk.ts";
 import { closing } from "../../../../storage/disk/files.ts";
@@ -25,6 +26,7 @@ import {
   revisionKey,
   SCHEDULED_COMPACT_REVISION,
 } from "../../../../storage/schema.ts";
+import { type MemberRecord, parseMemberJson } from "../../../../storage/stored-json.ts";
 import { createWal } from "../../../../storage/wal/wal-log.ts";
 import { clusterIdOf, hexId } from "../../../api/ids.ts";
 import type { Progress } from "../../../platform/logging/progress.ts";
@@ -44,14 +46,18 @@ import { markRestoredNospace } from "../../datadir/files/markers.ts";
 import { hasLog, hasStore, memberDirOf, stateFiles } from "../../datadir/files/state-files.ts";
 import { initialStartOf } from "../../datadir/start/initial-members.ts";
 import { restoreMachine } from "../../datadir/start/restored-machine.ts";
+import { type Birth, overlap, type ReplacedVoter, votersReplacedBy, withWords } from "../../datadir/timeline/birth.ts";
 import { parseDescent } from "../../datadir/timeline/descent.ts";
-import { type Kinship, recoveryOf } from "../../datadir/timeline/recovery.ts";
 import { readTimelineFile, writeTimelineFile } from "../../datadir/timeline/timeline-file.ts";
 import { isLocalAlarm } from "../../state/alarms.ts";
+import { hasDefaultPeerUrl } from "../describe.ts";
+import { labelOfListed } from "../source.ts";
 
 /** Buckets whose rows are all content. The other buckets describe the old cluster. */
 const CONTENT: readonly Bucket[] = ["alarm", "auth", "authRoles", "authUsers", "key", "lease"];
 const CONTENT_OF_META: ReadonlySet<string> = new Set([SCHEDULED_COMPACT_REVISION, FINISHED_COMPACT_REVISION]);
+/** Far more than a cluster has. */
+const MAX_MEMBERS = 1_000;
 
 export interface MakeDeps {
   readonly disk: Disk;
@@ -63,14 +69,24 @@ export interface MakeDeps {
   readonly mayHaveOtherFiles?: boolean;
   /** The last chance to fail. Afterwards, a member can start with the directory. `revision` is that of the source, before any raise. */
   readonly confirm?: (revision: number) => Promise<void>;
-  /** With this, a cluster of one records its recovery, by which it finds other members that were restored too. */
+  /** Only a drill has none. */
   readonly ancestry?: Ancestry | undefined;
 }
 
-/** The id of the source itself is added to `sources`. */
-export interface Ancestry extends Kinship {
-  /** A timeline that the restore does not replace, even if the data comes from it. */
-  readonly siblingId?: string | undefined;
+/** What the record of the birth needs beside the data. */
+export interface Ancestry {
+  /** The timeline of the data that is replaced. It counts if the source names none. */
+  readonly source?: string | undefined;
+  /** The voters to replace, unless the data has several voters and lists this member. */
+  readonly voters: readonly ReplacedVoter[];
+  /** `voters` count in any case. */
+  readonly ignoresList?: boolean;
+  /** The data begins without other voters, as in etcd's procedures. */
+  readonly isAlone?: boolean;
+  /** With --confirm-lost: the peer URLs that have answered. The other voters are lost. */
+  readonly answering?: readonly string[] | undefined;
+  /** The data that is replaced is of an earlier restore, and has never served. */
+  readonly unborn?: Pick<Birth, "revision" | "formerRevision"> | undefined;
 }
 
 export type Made = Awaited<ReturnType<typeof create>>;
@@ -147,17 +163,16 @@ async function create(config: Config, deps: MakeDeps, bumpRevision: Bump, fill: 
   const memberDir = memberDirOf(config);
   const { memberId, memberIds, entries } = initialStartOf(config);
   await removeStaged(disk, memberDir);
-  const ancestry = entries.length === 1 ? deps.ancestry : undefined;
-  const { machine, latest, sourceId, ...found } = await closing(
+  const { machine, latest, formerMembers, ...found } = await closing(
     await openBackend(stateFiles(memberDir).building),
     async (backend) => {
       const descent = await fill(backend);
       if (typeof descent === "string") await writeTimelineFile(disk, memberDir, { descent });
       signal.throwIfAborted();
+      const formerMembers = await membersIn(backend);
       await stripCluster(backend);
       await backend.flush();
       const latest = await latestRevision(backend);
-      const sourceId = ancestry && (await idOfSource(backend, descent, latest, signal));
       if (bumpRevision !== 0) bump(backend, latest, bumpRevision, progress);
       await backend.flush();
       // The id depends on the content, before the rows of the new cluster are added.
@@ -165,16 +180,24 @@ async function create(config: Config, deps: MakeDeps, bumpRevision: Bump, fill: 
       const machine = await restoreMachine(backend, config, progress.log);
       for (const entry of entries) machine.apply(entry, () => false);
       await backend.flush();
-      return { machine, latest, sourceId, clusterId, isAuthEnabled: backend.get("auth", AUTH_ENABLED)?.[0] === 1 };
+      return { machine, latest, formerMembers, clusterId, isAuthEnabled: backend.get("auth", AUTH_ENABLED)?.[0] === 1 };
     },
   );
-  await deps.confirm?.(latest);
+  const { ancestry } = deps;
+  const formerRevision = latest === ancestry?.unborn?.revision ? ancestry.unborn.formerRevision : latest;
+  const record = await readTimelineFile(disk, memberDir);
+  await deps.confirm?.(formerRevision);
   signal.throwIfAborted();
-  if (ancestry !== undefined && sourceId !== undefined) {
-    const sources = [sourceId, ...ancestry.sources].filter((id) => id !== ancestry.siblingId);
-    const recovery = recoveryOf({ ...ancestry, sources }, latest, machine);
-    await writeTimelineFile(disk, memberDir, { ...(await readTimelineFile(disk, memberDir)), recovery });
-  }
+  const parent = parseDescent(record.descent)?.parent.history;
+  const birth: Birth | undefined = ancestry && {
+    source: parent === undefined ? ancestry.source : timelineIdOf(parent),
+    ...(entries.length > 1
+      ? { replaces: [], isAlone: true, needs: 0 }
+      : replacedVoters(config, ancestry, formerMembers)),
+    formerRevision,
+    revision: machine.mvcc.currentRevision,
+  };
+  if (birth) await writeTimelineFile(disk, memberDir, { ...(await readTimelineFile(disk, memberDir)), birth });
   const { appliedIndex: index, appliedTerm: term, mvcc } = machine;
   const ids = { nodeID: memberId, clusterID: found.clusterId };
   const [first, options] = [restartAfter({ index, term }, undefined), { segmentBytes: config.walSegmentBytes }];
@@ -189,6 +212,7 @@ async function create(config: Config, deps: MakeDeps, bumpRevision: Bump, fill: 
     memberId,
     ...found,
     members: entries.length,
+    birth,
     revision: mvcc.currentRevision,
     // Excludes the row without a key that `bump` adds.
     keys: mvcc.count("\0", "\0", mvcc.currentRevision),
@@ -215,12 +239,28 @@ async function stripCluster(backend: Backend): Promise<void> {
   });
 }
 
-/** Returns the id of the timeline that the data comes from. A snapshot file names none, so it is known by its content. */
-async function idOfSource(backend: Backend, descent: unknown, latest: number, signal: AbortSignal): Promise<string> {
-  const parent = parseDescent(descent)?.parent;
-  if (parent !== undefined) return timelineIdOf(parent.history);
-  const hash = await closing(backend.snapshot(), (rows) => hashStore(rows, signal));
-  return [hash, latest % 2 ** 32].map((half) => half.toString(16).padStart(8, "0")).join("");
+async function membersIn(backend: Backend): Promise<MemberRecord[]> {
+  await backend.flush();
+  const rows = await closing(backend.snapshot(), (snapshot) => snapshot.range("members", "", undefined, MAX_MEMBERS));
+  return rows.map(([, value]) => parseMemberJson(Buffer.from(value).toString()));
+}
+
+function replacedVoters(
+  config: Config,
+  ancestry: Ancestry,
+  members: readonly MemberRecord[],
+): Pick<Birth, "replaces" | "isAlone" | "hasWordForAll"> {
+  const { ignoresList, answering, isAlone = false } = ancestry;
+  // The default address does not show that this machine was a member.
+  const listed = ignoresList || hasDefaultPeerUrl(config) ? [] : votersReplacedBy(members, config.advertisePeerUrls);
+  const known = listed.length > 0 ? listed : ancestry.voters;
+  // The command may not have had the member's settings. Those of the first start then name the voters.
+  if (known.every(({ urls }) => overlap(urls, config.advertisePeerUrls)))
+    return { replaces: [], isAlone, hasWordForAll: answering !== undefined };
+  return {
+    replaces: answering ? withWords(known, answering) : known.map(({ name, urls }) => ({ name, urls })),
+    isAlone,
+  };
 }
 
 async function latestRevision(backend: Backend): Promise<number> {
@@ -259,13 +299,22 @@ async function lastRevision(snapshot: BackendSnapshot): Promise<number> {
 
 /** Returns a line that describes the new member, followed by warnings. */
 export function resultOf(made: Made, config: Config): string[] {
-  const { memberId, clusterId, members, revision, keys, leases, alarms, isAuthEnabled } = made;
+  const { memberId, clusterId, members, revision, keys, leases, alarms, isAuthEnabled, birth } = made;
   const lines = [
     `${config.dataDir}: revision ${revision}, ${counted(keys, "key")}, ${counted(leases, "lease")}; ` +
       `member ${hexId(memberId)} (${config.name}) of ${members} in cluster ${hexId(clusterId)}`,
   ];
   const advice = "etcdctl alarm disarm clears alarms. By default, members that have room clear an old member's NOSPACE";
   if (alarms > 0) lines.push(`warning: ${counted(alarms, "alarm")} restored, which may prevent writes: ${advice}`);
+  const voters = birth?.isAlone ? [] : (birth?.replaces ?? []);
+  const awaited = voters.filter(({ urls, isLost }) => !isLost && !overlap(urls, config.advertisePeerUrls));
+  const lacks = majority(voters.length) - (voters.length - awaited.length);
+  if (voters.length > 0 && lacks > 0) {
+    lines.push(
+      `note: this member serves when ${lacks} of ${awaited.map(labelOfListed).join(", ")} has joined it. Run the same restore or ` +
+        "`quorate heal` there. If they are lost for good, restore with --confirm-lost",
+    );
+  }
   if (isAuthEnabled) {
     lines.push("authentication is enabled: clients need the users and passwords of the old cluster");
   }

@@ -12,7 +12,7 @@ export interface Outcome extends Salvaged, Mended {
   readonly listPath: string;
 }
 
-export interface Report {
+export interface LossReport {
   readonly lines: readonly string[];
   /** False if the directory shows no loss, or only that of history. */
   readonly losesCurrentData: boolean;
@@ -41,7 +41,7 @@ export function lostAuth(outcome: Outcome, hasRoot: boolean): "no" | "unknown" |
 }
 
 /** `isOutdated` says that another source has a higher revision. */
-export function reportOf(outcome: Outcome, isOutdated = false): Report {
+export function reportOf(outcome: Outcome, isOutdated = false): LossReport {
   const { remains, revision, holes } = outcome;
   const later = laterEntries(outcome);
   const losses = [...keyLosses(outcome), ...(later === "lost" ? laterLosses(outcome) : [])];

@@ -1,4 +1,5 @@
-/** `quorate restore` without a source: this member continues alone, with its own data or the archive, as the plan says. */
+/** `quorate restore` without a source: a new timeline begins with the data of this member or with the archive, as the plan says. */
+
 import { messageOf } from "../../../../storage/is-error.ts";
 import type { Env } from "../../../platform/env.ts";
 import type { AskOnce, Loss } from "../../../platform/loss.ts";
@@ -10,21 +11,16 @@ import { type Overview, readOverview } from "../../archive/overview.ts";
 import type { Config } from "../../config/config.ts";
 import { raisedByClock } from "../../datadir/timeline/raised-revision.ts";
 import { sleep } from "../../replication/timers.ts";
-import { type Continuation, lossesOf, newerAdvice, type Plan, planRecovery } from "../plan.ts";
+import { configuredMembers } from "../describe.ts";
+import { type Continuation, lossesOf, newerAdvice, planRecovery, type RecoveryPlan } from "../plan.ts";
+import { isUnborn } from "../rules.ts";
 import { highestRevisionIn, type Source, sourceText } from "../source.ts";
-import {
-  configuredMembers,
-  highestKnownRevision,
-  type PeerAsker,
-  sourceOnDisk,
-  sourcesInArchive,
-  surveyPatiently,
-} from "../survey.ts";
+import { highestKnownRevision, type PeerAsker, sourceOnDisk, sourcesInArchive, surveyPatiently } from "../survey.ts";
 import { type Made, RestoreError } from "./new-member.ts";
 import { restoreArchive } from "./restore-archive.ts";
 import { restoreDirectory, type SourceDeps } from "./restore-directory.ts";
 import { alone, chooseInArchive, type InPlace, replacementLoss, restoreInPlace } from "./restore-in-place.ts";
-import { siblingNote, surroundingsOf } from "./surroundings.ts";
+import { successorNote, surroundingsOf } from "./surroundings.ts";
 
 /** An overloaded member takes many seconds to answer. It must not pass for a lost one. */
 const ANSWER_MS = 15_000;
@@ -36,6 +32,8 @@ export interface RestoreDeps extends SourceDeps, PeerAsker {
   readonly archive?: Archive | undefined;
   /** The operator gives up the writes that only the archive has. */
   readonly skipsArchived?: boolean;
+  /** --confirm-lost */
+  readonly isLossConfirmed?: boolean;
   readonly askOnce: AskOnce;
   /** A bcrypt hash. It becomes the password of root. */
   readonly rootHash?: string | undefined;
@@ -57,29 +55,35 @@ export async function restoreMember(config: Config, deps: RestoreDeps): Promise<
   const { env, progress, refuseRunning = async () => undefined, forOwner = (_, create) => create() } = deps;
   await refuseRunning();
   const found = await sourceOnDisk(config, deps.sourceDisk, deps.signal);
-  const own = { ...found, members: found.members ?? configuredMembers(config) };
+  // Data of an earlier restore is a source like any other, and still has the voters of its former cluster.
+  const replaced = isUnborn(found)
+    ? found.birth?.replaces.map((voter) => ({ ...voter, id: "", isVoter: true }))
+    : undefined;
+  const own = { ...found, birth: undefined, members: replaced ?? found.members ?? configuredMembers(config) };
   const patience = { answerMs: ANSWER_MS, busyMs: BUSY_MS, signal: deps.signal, say: progress.say };
   const answers = await surveyPatiently(config, own, patience, deps);
-  const { sibling, ancestry, ...surroundings } = await surroundingsOf(config, found, answers, deps);
+  const { successor, ancestry, ...surroundings } = surroundingsOf(config, found, answers, deps.isLossConfirmed);
   const archived = await surveyArchive(config, deps);
-  // With nothing to restore, the member can only heal from the cluster of its sibling.
+  // With nothing to restore, the member can only heal from the cluster that was recovered first.
   const peers = found.extent !== undefined || archived.sources.size > 0 ? surroundings.peers : answers;
   const sources = [own, ...peers, ...archived.sources.keys()];
   for (const source of sources) progress.say(`Found: ${sourceText(source)}.`);
   const usable = deps.skipsArchived ? [own, ...peers] : sources;
   const plan = continuationOf(planRecovery(usable, [own.name]), own, peers);
-  progress.say(`Plan: ${own.name} continues alone, with ${plan.source === own ? "its own data" : "the archive"}.`);
-  if (sibling !== undefined) progress.say(siblingNote(sibling));
+  progress.say(
+    `Plan: ${own.name} begins a new timeline, with ${plan.source === own ? "its own data" : "the archive"}.`,
+  );
+  if (successor !== undefined) progress.say(successorNote(successor));
 
   const lossesAlone = async (): Promise<Loss[]> => [
-    ...lossesOf(plan),
+    ...lossesOf(deps.isLossConfirmed ? plan : { ...plan, silent: [] }),
     ...plan.rivals.flatMap(rivalLoss),
     ...archived.losses,
     ...(plan.silent.length > 0 || peers.length === 0 ? await signsOfLife(config, archived, deps) : []),
   ];
   const losses = [
     ...(found.kind === "empty" ? [] : [replacementLoss(config)]),
-    ...(sibling ? [] : await lossesAlone()),
+    ...(successor ? [] : await lossesAlone()),
   ];
   const accept = async (ofSource: readonly Loss[] = []): Promise<void> => {
     await deps.askOnce([...losses, ...ofSource]);
@@ -135,7 +139,7 @@ async function surveyArchive(config: Config, { env, archive }: RestoreDeps): Pro
   }
 }
 
-function continuationOf(plan: Plan, own: Source, peers: readonly Source[]): Continuation {
+function continuationOf(plan: RecoveryPlan, own: Source, peers: readonly Source[]): Continuation {
   const heal = "To give this member the data of the cluster, run `quorate heal` with the same settings";
   switch (plan.kind) {
     case "serving":
@@ -146,6 +150,8 @@ function continuationOf(plan: Plan, own: Source, peers: readonly Source[]): Cont
       throw refusal(
         `the quorum is not lost: ${plan.voters.map(({ name }) => name).join(", ")} have their data, and must reach each other. ${heal}`,
       );
+    case "birth":
+      throw refusal(`${plan.source.name} has recovered data, and waits for other machines. ${heal}`);
     case "no data":
       throw refusal(
         "no source has any data. Name a backup, as in `quorate restore backup.db`, or start a member that has data",

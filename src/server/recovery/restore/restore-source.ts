@@ -1,5 +1,4 @@
 /** `quorate restore SOURCE`: puts the data of a file, an archive or a data directory in the place of a member's data, or on a new disk. */
-import { majority } from "../../../../raft/quorum.ts";
 import { messageOf } from "../../../../storage/is-error.ts";
 import type { Env } from "../../../platform/env.ts";
 import type { AskOnce, Loss } from "../../../platform/loss.ts";
@@ -19,7 +18,7 @@ import {
   replacementLoss,
   restoreInPlace,
 } from "./restore-in-place.ts";
-import { refuseSplitBrain, siblingNote, surveySurroundings } from "./surroundings.ts";
+import { refuseSplitBrain, successorNote, surveySurroundings } from "./surroundings.ts";
 
 export interface SourceRequest {
   /** `own data`: the source is the member's data directory itself. `archive`: it is the archive of the member's settings. */
@@ -28,7 +27,9 @@ export interface SourceRequest {
   readonly replacesData: boolean;
   /** The command line has named the members with --initial-cluster. */
   readonly namesMembers: boolean;
-  /** All those members are in the new member list, as with etcdutl. Otherwise the member continues alone. */
+  /** The command has the name of one of etcd's, so only --initial-cluster names other members. */
+  readonly isOfEtcd?: boolean;
+  /** All those members are in the new member list, as with etcdutl. Otherwise the others join this member. */
   readonly listsMembers: boolean;
   /** Fills the empty directories of `config`. A raise by the clock must also lead above `knownRevision`. */
   readonly make: (config: Config, knownRevision: number, deps: MakingDeps) => Promise<Made>;
@@ -42,6 +43,7 @@ export interface RestoreSourceDeps extends MakingDeps, PeerAsker {
   readonly env: Env;
   /** That of the member's settings, which need not be the source. */
   readonly archive?: Archive | undefined;
+  readonly isLossConfirmed?: boolean;
   /** Rejects if a member runs on the data. */
   readonly refuseRunning?: () => Promise<void>;
 }
@@ -61,17 +63,14 @@ export async function restoreSource(
   refuseSplitBrain(surroundings, named.length > 1);
   if (replacesData && (await finishRestore(target, disk)) && source === "own data") return undefined;
 
-  const { own, peers, sibling } = surroundings;
-  if (sibling !== undefined && !request.listsMembers) progress.say(siblingNote(sibling));
+  const { own, peers, successor } = surroundings;
+  if (successor !== undefined && !request.listsMembers) progress.say(successorNote(successor));
   const { overview, unread } = await readArchive(deps);
   const archived = overview && deps.archive ? [...sourcesInArchive(deps.archive.url, overview, settings).keys()] : [];
   // Members that are listed together must get the same revision, whatever each of them has seen.
   const knownRevision = target.initialCluster.length > 1 ? 0 : highestKnownRevision([own, ...peers], overview);
-  const ancestry = {
-    ...surroundings.ancestry,
-    peers: [...named.flatMap(({ urls }) => urls), ...surroundings.ancestry.peers],
-    quorum: named.length > 1 ? majority(named.length) : undefined,
-  };
+  const isAlone = named.length === 1 || (named.length === 0 && request.isOfEtcd === true);
+  const ancestry = { ...surroundings.ancestry, isAlone, ...(named.length > 1 && { voters: named, ignoresList: true }) };
 
   // The losses of the source wait for its revision, so that one question names all.
   const losses = replacesData && source !== "own data" ? [replacementLoss(target)] : [];
@@ -83,7 +82,7 @@ export async function restoreSource(
   ];
   const create = async (config: Config): Promise<Made> => {
     const confirm = async (revision: number): Promise<void> => {
-      const later = sibling ? [] : laterLosses(revision);
+      const later = successor ? [] : laterLosses(revision);
       // Scripts for etcd restore into a new directory while the former cluster runs, and cannot answer.
       const asks = replacesData || named.length === 0;
       if (!asks) for (const { text } of later) progress.say(`warning: ${text}`);

@@ -2,12 +2,11 @@
 import { majority } from "../../../../raft/quorum.ts";
 import type { Disk } from "../../../../storage/disk/disk.ts";
 import type { Config } from "../../config/config.ts";
-import { readOwnTimeline } from "../../datadir/timeline/own-timeline.ts";
-import { sourceIdOf } from "../../datadir/timeline/recovery.ts";
-import { isSameTimeline } from "../plan.ts";
-import type { Source } from "../source.ts";
-import { type Answered, lists, overlap, standingsAt } from "../standing.ts";
-import { configuredMembers, type PeerAsker, sourceOnDisk, surveyPeers } from "../survey.ts";
+import { overlap } from "../../datadir/timeline/birth.ts";
+import { configuredVoters, describeProcess } from "../describe.ts";
+import { isUnborn, serves, verdictOf } from "../rules.ts";
+import { isSameTimeline, type Source } from "../source.ts";
+import { type PeerAsker, sourceOnDisk, surveyPeers } from "../survey.ts";
 import { type Ancestry, RestoreError } from "./new-member.ts";
 
 const ANSWER_MS = 2_000;
@@ -15,14 +14,16 @@ const ANSWER_MS = 2_000;
 export interface SurroundingsDeps extends PeerAsker {
   readonly sourceDisk: Disk;
   readonly signal: AbortSignal;
+  /** --confirm-lost: the voters that do not answer will never start with their data. */
+  readonly isLossConfirmed?: boolean | undefined;
 }
 
 export interface Surroundings {
   readonly own: Source;
-  /** Without the members of the cluster of `sibling`. */
+  /** Without the other machines of the same recovery. */
   readonly peers: readonly Source[];
-  /** A member that was recovered first, and whose cluster serves without this member. The restored member will give way to it. */
-  readonly sibling: Answered | undefined;
+  /** A member of a cluster that was recovered first, and that the restored member will join. */
+  readonly successor: Source | undefined;
   readonly ancestry: Ancestry;
 }
 
@@ -35,42 +36,40 @@ function isCopy({ advertisePeerUrls }: Config, { members }: Source): boolean {
 export async function surveySurroundings(config: Config, deps: SurroundingsDeps): Promise<Surroundings> {
   const own = await sourceOnDisk(config, deps.sourceDisk, deps.signal);
   const answers = isCopy(config, own) ? [] : await surveyPeers(config, own, ANSWER_MS, deps);
-  return await surroundingsOf(config, own, answers, deps);
+  return surroundingsOf(config, own, answers, deps.isLossConfirmed);
 }
 
-export async function surroundingsOf(
+export function surroundingsOf(
   config: Config,
   own: Source,
   answers: readonly Source[],
-  deps: SurroundingsDeps,
-): Promise<Surroundings> {
-  const { advertisePeerUrls: ownUrls } = config;
-  const { history, candidate, recovery: unstarted } = await readOwnTimeline(deps.sourceDisk, config);
-  const earlier = (history ?? candidate)?.recovery ?? unstarted;
-  const isUnlisted = isCopy(config, own);
-  const former = isUnlisted ? [] : [...(own.members ?? []).flatMap(({ urls }) => urls), ...(earlier?.peers ?? [])];
-  const known = [...configuredMembers(config).flatMap(({ urls }) => urls), ...former];
-  // A recovered cluster still asks at the address of a member that it has removed. A restore there must not replace it.
-  const ownId = isUnlisted ? undefined : history?.id;
-  const asked =
-    isUnlisted || answers.some(({ hasLeader }) => hasLeader) ? known.filter((url) => !ownUrls.includes(url)) : [];
-  const sibling = (await standingsAt(asked, ANSWER_MS, deps)).find(
-    (each) => each.hasLeader && each.timeline.id !== ownId && overlap(each.known, ownUrls) && !lists(each, ownUrls),
+  isLossConfirmed = false,
+): Surroundings {
+  const voters = own.birth && isUnborn(own) ? own.birth.replaces : configuredVoters(config);
+  const listed = isCopy(config, own) ? [] : (own.members ?? []);
+  const birth = { stage: "waiting", revision: 0, replaces: [...voters, ...listed] } as const;
+  const restored: Source = { kind: "offline", ...describeProcess(config), extent: own.extent, birth };
+  const successor = answers.find((peer) => serves(peer) && verdictOf(restored, [peer], true).kind === "join");
+  const peers = answers.filter(
+    (peer) => !isUnborn(peer) && (successor === undefined || peer.timeline?.id !== successor.timeline?.id),
   );
-  const peers = answers.filter(({ timeline }) => sibling === undefined || timeline?.id !== sibling.timeline.id);
-  const sources = [
-    own.clusterId === undefined ? history?.id : sourceIdOf(history, own.clusterId),
-    ...(sibling?.timeline.recovery.sources ?? []),
-    ...peers.map(({ timeline }) => timeline?.id),
-    ...(earlier?.sources ?? []),
-  ].filter((id) => id !== undefined);
-  return { own, peers, sibling, ancestry: { sources, peers: known, siblingId: sibling?.timeline.id } };
+  const answering = [...config.advertisePeerUrls, ...answers.flatMap(({ urls = [] }) => urls)];
+  const ancestry = {
+    source: isUnborn(own) ? own.birth?.source : own.timeline?.id,
+    voters,
+    answering: isLossConfirmed ? answering : undefined,
+    unborn:
+      own.birth && own.extent && isUnborn(own)
+        ? { revision: own.birth.revision, formerRevision: own.extent.revision }
+        : undefined,
+  };
+  return { own, peers, successor, ancestry };
 }
 
-export function siblingNote({ name }: Answered): string {
+export function successorNote({ name }: Source): string {
   return (
-    `note: ${name} was recovered first, and its cluster serves. At its start, this member gives way, and takes the data of that ` +
-    "cluster. To continue with this restore instead, stop that cluster, and restore each of its members in the same way"
+    `note: ${name} was recovered first, and its cluster serves. At its start, this member joins that cluster, and takes its ` +
+    "data. To continue with this restore instead, stop that cluster, and restore each of its members in the same way"
   );
 }
 

@@ -11,7 +11,10 @@ const sharedFlags: readonly Flag[] = [
   flag("yes", "do not ask before data is given up that the report names"),
   flag("without-auth", "for a data directory: confirm that the cluster had no authentication, if damage hides that"),
   flag("discard-own-data", "replace the data in --data-dir, which moves to DATA-DIR/before-restore-N"),
-  flag("confirm-lost", "other members, which may have later writes, will never start with their data"),
+  flag(
+    "confirm-lost",
+    "voters that do not answer will never start with their data, so this member need not wait for them",
+  ),
   flag("skip-archived-writes", "give up the writes that only the member's archive has"),
 ];
 
@@ -49,11 +52,11 @@ export const restore: Command = {
   about: "continue from a member's data, an archive or a backup",
   notes: [
     "Without a source, the command takes the settings of a stopped member. It compares that member's data with the other",
-    "members and the archive, shows its plan, and asks once. The member then continues alone, with a raised revision and",
+    "members and the archive, shows its plan, and asks once. The member then begins a new timeline, with a raised revision and",
     "unchanged settings. Its former data moves aside. Without a terminal, the command prints the flags for its losses.",
     "",
-    "With a source, the member continues alone in the same way, also on a new disk. FILE is from `etcdctl snapshot save`.",
-    "You can run the same command on every machine, and start the members in any order. They then form one cluster.",
+    "With a source, it does the same, also on a new disk. FILE is from `etcdctl snapshot save`. The member serves when a",
+    "majority of the former voters has joined it. Run the same command or `quorate heal` on the others.",
     "With --bump-revision, or under the name etcdutl, an empty directory gets all members of --initial-cluster, as in etcd.",
     "They need the same revision, so only the one with the lowest peer URL takes auto. It prints the flags for the others.",
     "",

@@ -5,9 +5,9 @@ import { importAdvice } from "../../../server/datadir/etcd/etcd-refusal.ts";
 import type { Inspected, InspectedLog } from "../../../server/datadir/inspection.ts";
 import { notOutdated } from "../../../server/datadir/start/members-ahead.ts";
 import { timelineText } from "../../../server/datadir/timeline/timeline-text.ts";
+import { listedMembers, sourceTimeline } from "../../../server/recovery/describe.ts";
 import { planRecovery } from "../../../server/recovery/plan.ts";
 import { type Extent, type Source, sourceText } from "../../../server/recovery/source.ts";
-import { listedMembers, sourceTimeline } from "../../../server/recovery/survey.ts";
 
 export interface Appraised extends Inspected {
   /** What a restore would save from damaged data. */

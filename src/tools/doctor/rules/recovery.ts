@@ -115,7 +115,11 @@ function savingBefore({ run }: Step, evidence: Evidence): Advice | undefined {
   return look && run?.command === "heal" ? savingWrites(evidence, run.machine, look.url) : undefined;
 }
 
-function withCommand(problems: readonly Problem[], { step, text, otherwise }: NextStep, evidence: Evidence): Problem[] {
+function withCommand(
+  problems: readonly Problem[],
+  { step, text, otherwise, ifLost }: NextStep,
+  evidence: Evidence,
+): Problem[] {
   const { hasLeader } = evidence;
   const isSymptom = ({ kind }: Problem): boolean => OF_STUCK.test(kind) || (!hasLeader && OF_MISSING.test(kind));
   const saving = savingBefore(step, evidence);
@@ -123,7 +127,7 @@ function withCommand(problems: readonly Problem[], { step, text, otherwise }: Ne
     nextStep: saving ? `${saving.nextStep} ${text}` : text,
     command: saving?.command,
     step,
-    laterSteps: otherwise && [otherwise],
+    laterSteps: ifLost || otherwise ? [ifLost, otherwise].flatMap((each) => each ?? []) : undefined,
   };
   const first = problems.find(isSymptom);
   if (first === undefined) {
@@ -141,7 +145,9 @@ function withCommand(problems: readonly Problem[], { step, text, otherwise }: Ne
   }
   return problems.map((problem) => {
     if (!isSymptom(problem)) return problem;
-    return { ...(problem === first ? withAdvice(problem, advice) : after(first, problem)), manual: MANUAL };
+    const advised =
+      problem === first ? { ...withAdvice(problem, advice), stepIfLost: ifLost?.step } : after(first, problem);
+    return { ...advised, manual: MANUAL };
   });
 }
 

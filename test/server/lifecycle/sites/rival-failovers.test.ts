@@ -1,24 +1,28 @@
 import { expect, test } from "vitest";
-import type { Timeline } from "../../../../src/server/datadir/timeline/timeline-file.ts";
-import { isSupersededBy } from "../../../../src/server/lifecycle/decisions/follow-or-retire.ts";
+import { hasWord } from "../../../../src/server/recovery/rules.ts";
+import type { Source } from "../../../../src/server/recovery/source.ts";
 
-const STATE = { index: 9, term: 2, revision: 5, authRevision: 1, isAuthEnabled: false };
+const KEPT = 5;
 
-function failover(id: string, second: number, raisedTo: number | undefined): Timeline {
-  const split = raisedTo === undefined ? undefined : { ...STATE, raisedTo };
-  return { id, origin: "forced", since: `2026-01-01T00:00:0${second}Z`, supersedes: ["0"], split };
+function failover(id: string, second: number, revision: number, supersedes = ["0"]): Source {
+  const timeline = { id, origin: "forced", since: `2026-01-01T00:00:0${second}Z`, supersedes };
+  return { kind: "running", name: id, timeline, birth: { stage: "born", revision, replaces: [] } };
 }
+
+const staying = (...rivals: Source[]): string[] =>
+  rivals.filter((own) => !rivals.some((other) => hasWord(other, own))).map(({ name }) => name);
 
 test.for([
   ["the later one has the higher revision", 2e9, 1, 3e9, "b"],
   ["the earlier one has the higher revision", 3e9, 1, 2e9, "a"],
   ["both began in the same second", 3e9, 0, 2e9, "a"],
   ["both began with the same revision", 2e9, 1, 2e9, "b"],
-  ["one has kept its revision", 3e9, 1, undefined, "b"],
+  ["the later one has kept its revision", 3e9, 1, KEPT, "a"],
+  ["both have kept their revision", KEPT, 1, KEPT, "b"],
 ] as const)("exactly one of two failovers stays if %s", ([, revisionOfA, secondOfB, revisionOfB, stays]) => {
-  const rivals = [failover("a", 0, revisionOfA), failover("b", secondOfB, revisionOfB)];
-  const staying = rivals.filter(
-    (own) => !rivals.some((other) => isSupersededBy({ historyId: own.id, promotion: own }, other)),
-  );
-  expect(staying.map(({ id }) => id)).toEqual([stays]);
+  expect(staying(failover("a", 0, revisionOfA), failover("b", secondOfB, revisionOfB))).toEqual([stays]);
+});
+
+test("a failover stays beside the failover that it has superseded, even with a lower revision", () => {
+  expect(staying(failover("a", 0, 3e9), failover("b", 1, 2e9, ["a", "0"]))).toEqual(["b"]);
 });

@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import type { Report } from "../../../../src/server/member/timeline/report.ts";
+import type { TimelineReport } from "../../../../src/server/member/timeline/report.ts";
 import { isRemovedBy, isSameTimeline, type OwnFacts } from "../../../../src/server/member/timeline/same-timeline.ts";
 
 const timeline = { id: "00000000000000aa", origin: "founded", since: "2026-01-01T00:00:00Z" } as const;
-const PEER: Report = {
+const PEER: TimelineReport = {
   claim: timeline.id,
   history: timeline,
   standing: "has run",
@@ -16,7 +16,7 @@ const OLD: OwnFacts = { candidate: undefined, hasRun: true, followsAnother: fals
 const NEW = { candidate: "00000000000000bb", hasRun: false, index: 4 };
 const entry = (term: number, checksum: number) => ({ entries: [[5, term, checksum] as const] });
 
-test.each<[string, Partial<OwnFacts>, Partial<Report>, boolean]>([
+test.each<[string, Partial<OwnFacts>, Partial<TimelineReport>, boolean]>([
   ["a late initial member, or a member that joins", NEW, { standing: "not started" }, true],
   ["an initial member meets an old member", NEW, {}, false],
   ["the same, with equal empty entries", { ...NEW, ...entry(2, 0) }, entry(2, 0), false],
@@ -51,7 +51,7 @@ test.each<[string, Partial<OwnFacts>, Partial<Report>, boolean]>([
   expect(isSameTimeline({ ...OLD, ...own }, { ...PEER, ...peer })).toBe(isSame);
 });
 
-test.each<[string, Partial<OwnFacts>, Partial<Report>, boolean]>([
+test.each<[string, Partial<OwnFacts>, Partial<TimelineReport>, boolean]>([
   ["the logs do not overlap", {}, {}, true],
   ["the logs differ", entry(2, 7), entry(2, 8), false],
   ["it has a leader of its own", { followsAnother: true }, {}, false],

@@ -28,6 +28,8 @@ let logged: string[];
 let reasons: string[];
 /** The peer URLs that respond, with their cluster ids. */
 let answering: Map<string, string>;
+/** Whether those peers, which answer as etcd does, have a leader. */
+let haveLeader: boolean;
 
 beforeEach(() => {
   disk = new MemoryDisk();
@@ -35,6 +37,7 @@ beforeEach(() => {
   logged = [];
   reasons = [];
   answering = new Map();
+  haveLeader = false;
 });
 
 function note(fields: { reason?: unknown }, message: string): void {
@@ -48,10 +51,11 @@ const deps: Partial<StartDeps> = {
     store = store.crash();
     return store;
   },
-  askPeer: async (url) => {
+  askPeer: async (url, path) => {
     const clusterId = answering.get(url);
     if (clusterId === undefined) throw new PeerCallError("nobody there", false);
-    return { status: 200, headers: { "x-etcd-cluster-id": clusterId }, body: Buffer.from("[]") };
+    const status = path === "/downgrade/enabled" && !haveLeader ? 500 : 200;
+    return { status, headers: { "x-etcd-cluster-id": clusterId }, body: Buffer.from("[]") };
   },
 };
 
@@ -180,6 +184,7 @@ describe("--force-new-cluster", () => {
       expect(logged.filter((line) => line !== "changed the state")).toEqual([
         expect.stringContaining("forcing a new cluster"),
         expect.stringContaining("raised the revision"),
+        "the recovered data begins a new timeline",
       ]);
       lead(booted);
       expect(booted.machine.cluster.removed()).toHaveLength(2);
@@ -221,13 +226,17 @@ describe("--force-new-cluster", () => {
     await release(await start());
   });
 
-  test("has no effect while a quorum responds, but a member of another cluster does not count", async () => {
-    const { clusterId } = await ran();
-    answering.set(URLS[1] as string, hexId(clusterId));
-    await expectNoEffect(force(), "the quorum is not lost");
-    answering.set(URLS[1] as string, "abc");
-    expectRaised(await force());
-  });
+  test.for([false, true])(
+    "has no effect while a quorum responds, but an etcd of another cluster does not count (leader: %s)",
+    async (isLed) => {
+      haveLeader = isLed;
+      const { clusterId } = await ran();
+      answering.set(URLS[1] as string, hexId(clusterId));
+      await expectNoEffect(force(), "the quorum is not lost");
+      answering.set(URLS[1] as string, "abc");
+      expectRaised(await force());
+    },
+  );
 
   test("a copy at another address does not start beside a quorum, and its flag still counts afterwards", async () => {
     const { clusterId } = await ran();

@@ -67,7 +67,13 @@ export function makerCommand(noSource: string, make: Make, keepsRevision = false
       const hasChosen = line.flags.isGiven("bump-revision") && !isDefault;
       const isAsEtcdutl = keepsRevision || invocation.program === "etcdutl" || hasChosen;
       if (!replacesData && (isAsEtcdutl || line.isDrill)) await makeDirectory(line, make, invocation.deps);
-      else await makeWithSurvey(line, make, { replacesData, isAsEtcdutl }, invocation.deps);
+      else
+        await makeWithSurvey(
+          line,
+          make,
+          { replacesData, isAsEtcdutl, isOfEtcd: invocation.program !== "quorate" },
+          invocation.deps,
+        );
       return 0;
     } catch (error) {
       // An invalid setting has the same exit code as for a member.
@@ -113,18 +119,18 @@ function create(args: Arguments, make: Make, deps: SourceDeps): Promise<Made> {
 
 /** Calls neither the other members nor the member's archive. */
 async function makeDirectory(line: CommandLine, make: Make, terminal: SubcommandDeps): Promise<void> {
-  const deps = { ...sourceDepsOf(terminal), ancestry: line.isDrill ? undefined : { sources: [], peers: [] } };
+  const deps = { ...sourceDepsOf(terminal), ancestry: line.isDrill ? undefined : { voters: [], isAlone: true } };
   // Checked early, because reading the source can take long.
   await refuseNonEmpty(line.config, deps.disk);
   const made = await create({ ...line, target: line.config, askOnce: askerOf(line, terminal, deps) }, make, deps);
   printResult({ made, formerData: undefined }, line.config, terminal);
 }
 
-/** By default, the member continues alone with a raised revision. The others heal, or give way if they were restored too. */
+/** By default, the member begins with a raised revision. The others heal, or join it if they were restored too. */
 async function makeWithSurvey(
   line: CommandLine,
   make: Make,
-  { replacesData, isAsEtcdutl }: { readonly replacesData: boolean; readonly isAsEtcdutl: boolean },
+  { replacesData, isAsEtcdutl, isOfEtcd }: Readonly<Record<"replacesData" | "isAsEtcdutl" | "isOfEtcd", boolean>>,
   terminal: SubcommandDeps,
 ): Promise<void> {
   const { flags, settings, namesMembers, config: target } = line;
@@ -138,6 +144,7 @@ async function makeWithSurvey(
     replacesData,
     namesMembers,
     listsMembers,
+    isOfEtcd,
     make: (config, knownRevision, { askOnce, ...making }) =>
       create({ ...line, config, target, bumpRevision, knownRevision, askOnce }, make, making),
   };
@@ -146,6 +153,7 @@ async function makeWithSurvey(
   const own = {
     env: createNodeEnv(),
     archive,
+    isLossConfirmed: isOn(flags, "--confirm-lost"),
     askOnce: askerOf(line, terminal, deps),
     refuseRunning: () => refuseRunningMember(target, deps.sourceDisk),
   };

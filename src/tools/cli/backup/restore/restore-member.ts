@@ -49,6 +49,7 @@ export const restoreWithSettings: RunWithStores = async (invocation) => {
     const restored = await restoreMember(config, {
       ...{ env, disk, sourceDisk, openBackend, progress, signal, askPeer, archive, rootHash, refuseRunning },
       skipsArchived,
+      isLossConfirmed: flags.bool("confirm-lost"),
       askOnce: askUnlessGiven(flags, deps, signal),
       forOwner: (staged, create) => createForOwner(staged, progress.say, create),
     });

@@ -34,6 +34,7 @@ import {
   newerInArchive,
   planRecovery,
 } from "../../../../server/recovery/plan.ts";
+import { verdictOf } from "../../../../server/recovery/rules.ts";
 import { CORRUPT_LACK, labelOfListed, type Source, sourceText } from "../../../../server/recovery/source.ts";
 import { highestKnownRevision } from "../../../../server/recovery/survey.ts";
 import { sleep } from "../../../../server/replication/timers.ts";
@@ -101,12 +102,14 @@ export async function recover(recovery: Recovery): Promise<void> {
   say(
     `${name} has the latest log, up to entry ${view.lastIndex} of term ${view.lastTerm}. Restarting it as the only ${hasReplicas(view) ? "voter" : "member"}.`,
   );
-  const forced = await restartAlone(recovery, chosen, answers, {
+  const forced = await restartAlone(recovery, chosen, survey, {
     keepsRevision,
     knownRevision,
     keepsRoles: voters === undefined,
     archived: plan.end,
+    answering: presencesIn(answers).flatMap(({ urls }) => urls),
   });
+  if (typeof forced === "string") return say(`${name} does not serve yet: ${forced}.`);
   say(`${name} leads. Writes that only the lost members had are gone. Empty members now join by themselves.`);
   const leftOut = [...others, ...removedReplicas(forced, answers)];
   if (leftOut.length > 0)
@@ -254,13 +257,13 @@ async function surveyPatiently(recovery: Recovery): Promise<Survey> {
   }
 }
 
-/** Returns the view of the survivor when it leads the forced cluster. */
+/** Returns the view of the survivor when it leads the forced cluster, or the reason for which it waits. */
 async function restartAlone(
   { env, channel, say }: Recovery,
   survivor: Running,
-  answers: Answers,
+  { answers, idle }: Survey,
   order: ForceOrder,
-): Promise<View> {
+): Promise<View | string> {
   const { url, name, processId, view } = survivor;
   const force = { ...order, processId, lastIndex: view.lastIndex };
   const reply = await channel.ask(url, { force }, ANSWER_MS);
@@ -271,6 +274,9 @@ async function restartAlone(
     const now = answer.from.view;
     const hasOrder = answer.from.processId === processId;
     if (now === undefined) {
+      const source = await channel.describe(url, ANSWER_MS);
+      const verdict = source?.lacksMachines ? verdictOf(source, idle, true) : undefined;
+      if (verdict?.kind === "wait") return verdict.reason;
       if (order.archived && hasOrder && env.now() - saidAt >= PROGRESS_MS) {
         saidAt = env.now();
         end = saidAt + RESTART_MS;
@@ -317,6 +323,8 @@ export function chooseSurvivor(answers: Answers, voters: readonly string[] = [],
   const plan = planRecovery([...survivors.keys(), ...told, ...empty], preferred);
   if (plan.kind === "no data" || plan.kind === "serving")
     throw refusal(`no member with data answers (${answersText(answers)}): start one, or run \`quorate restore\``);
+  if (plan.kind === "birth")
+    throw refusal(`${plan.source.name} was recovered already. \`quorate doctor\` has the next step`);
   const chosen = survivors.get(plan.source);
   if (plan.kind === "quorum") {
     const names = plan.voters.map(({ name }) => name).sort();

@@ -1,4 +1,5 @@
 /** Gets a record in the member list for the member of `quorate heal`. A new record is a learner or a replica, so the quorum stays. */
+
 import type { WalMetadata } from "../../../../../storage/wal/wal.ts";
 import { hexId } from "../../../../api/ids.ts";
 import { ConfigError } from "../../../../server/config/flag-values.ts";
@@ -15,8 +16,11 @@ import type { LoopDeps } from "../../../../server/lifecycle/host.ts";
 import type { Damaged } from "../../../../server/lifecycle/inspect.ts";
 import { JoinEndpoint } from "../../../../server/lifecycle/joining/endpoint.ts";
 import { isPresence } from "../../../../server/lifecycle/joining/messages.ts";
-import { type MemberList, NO_SURVEY, type Survey, Surveyor } from "../../../../server/lifecycle/survey.ts";
+import type { OwnSource } from "../../../../server/lifecycle/own-source.ts";
+import { ASK_MS, type MemberList, NO_SURVEY, type Survey, Surveyor } from "../../../../server/lifecycle/survey.ts";
 import type { Waiting } from "../../../../server/lifecycle/waiting.ts";
+import { isUnborn } from "../../../../server/recovery/rules.ts";
+import { sourceAt } from "../../../../server/recovery/survey.ts";
 import { withLeader } from "./leader-check.ts";
 import { type HealOperator, votersIn } from "./operator.ts";
 
@@ -26,6 +30,7 @@ const PATIENCE = 30;
 export interface AdmissionDeps extends LoopDeps {
   readonly waiting: Waiting;
   readonly operator: HealOperator;
+  readonly ownSource: OwnSource;
   /** From then on, the endpoint answers the peers with --join. */
   readonly onApplying: (endpoint: JoinEndpoint) => void;
 }
@@ -98,6 +103,13 @@ export class Admission {
     // A member that cannot listen at its addresses must not be added.
     await openPorts?.();
     if (config.join !== undefined) return await this.#applyWithJoin();
+    const source = await sourceAt(list.url, ASK_MS.other, this.#deps, config.advertisePeerUrls);
+    if (source !== undefined && isUnborn(source)) {
+      // That cluster serves no client yet. Its leader adds the machines that it waits for.
+      await this.#mark();
+      this.#deps.ownSource.following = { follows: source.timeline?.id };
+      return `the recovered member ${source.name} has not added it yet`;
+    }
     const voters = votersIn(list);
     const voter = voters[this.#attempts % voters.length];
     if (voter === undefined) return `no voter of the cluster at ${list.url} has a client URL`;

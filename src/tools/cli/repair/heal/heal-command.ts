@@ -41,14 +41,14 @@ import {
   urlsAtAllSites,
 } from "../../../../server/lifecycle/survey.ts";
 import { Waiting } from "../../../../server/lifecycle/waiting.ts";
-import { isStrayBeside, isUsedRecoveryAheadOf } from "../../../../server/recovery/plan.ts";
+import { isBootstrapBeside } from "../../../../server/recovery/plan.ts";
 import { type Source as Description, sourceText } from "../../../../server/recovery/source.ts";
 import { sourceAt, sourceOnDisk } from "../../../../server/recovery/survey.ts";
 import { Admission, type AdmissionDeps } from "./admission.ts";
 import { ChosenSources } from "./chosen-sources.ts";
 import { withLeader } from "./leader-check.ts";
 import { askAboutStore, DISCARD_FLAG, type HealOperator, votersIn } from "./operator.ts";
-import { lossesOf, planText, refuseLowerRevision } from "./replacement-plan.ts";
+import { lossesOf, planText } from "./replacement-plan.ts";
 
 const CAUSE = "quorate heal was called";
 /** In election timeouts. The repair of a log may wait for ten. */
@@ -69,7 +69,6 @@ export class HealCommand {
   #hasAgreed = false;
   #hasWarned = false;
   #isDamaged = true;
-  #isRecovered = false;
   #isListening = false;
   #endpoint: JoinEndpoint | undefined;
   #own: Description | undefined;
@@ -95,7 +94,7 @@ export class HealCommand {
     const onApplying = (endpoint: JoinEndpoint): void => {
       this.#endpoint = endpoint;
     };
-    this.#deps = { ...deps, operator, onApplying, waiting: new Waiting(deps) };
+    this.#deps = { ...deps, operator, onApplying, ownSource, waiting: new Waiting(deps) };
     this.#surveyor = new Surveyor(deps);
     this.#surveyor.learn(config, urlsAtAllSites(config));
     this.#patienceEndsAt = host.env.now() + OWN_TIMELINE_PATIENCE * config.electionMs;
@@ -106,8 +105,7 @@ export class HealCommand {
     if (config.isDrill) throw new ConfigError(`${config.dataDir} has the data of a drill, which has no peers`);
     this.#chosen = operator.sources && (await ChosenSources.identify(operator.sources));
     this.#surveyor.learn(config, this.#chosen?.peerUrls ?? []);
-    const { conflict, history } = await readOwnTimeline(disk, config);
-    this.#isRecovered = conflict === undefined && history?.recovery !== undefined;
+    const { conflict } = await readOwnTimeline(disk, config);
     const source = await (conflict === undefined ? this.#repair() : this.#findSource(conflict));
     if (source !== undefined) await this.#replace(source);
   }
@@ -211,17 +209,14 @@ export class HealCommand {
   }
 
   /**
-   * A damaged member exits, and so can a recovered member beside another cluster. The doctor then sees its data only while this command
-   * waits. The plan may continue from that data.
+   * A damaged member exits. The doctor then sees its data only while this command waits, and the plan may continue from that data.
    */
   async #mustOutlive({ url }: MemberList): Promise<boolean> {
     const { config, disk, log, operator, stopSignal } = this.#deps;
-    if (operator.discardsOwnData || !(this.#isDamaged || this.#isRecovered)) return false;
+    if (operator.discardsOwnData || !this.#isDamaged) return false;
     const other = await sourceAt(url, ANSWER_MS, this.#deps);
     this.#own ??= await sourceOnDisk(config, disk, stopSignal);
-    if (other === undefined) return false;
-    const isStray = this.#isDamaged && isStrayBeside(other, this.#own);
-    if (!isStray && !(this.#isRecovered && isUsedRecoveryAheadOf(this.#own, other))) return false;
+    if (other === undefined || !isBootstrapBeside(other, this.#own)) return false;
     if (!this.#hasWarned) {
       this.#hasWarned = true;
       const advice = `leave this command running: ${DOCTOR_ADVICE}. To give up the data of this member, add ${DISCARD_FLAG}`;
@@ -245,10 +240,7 @@ export class HealCommand {
       const isSuperseded = !!own?.history && (await hasMark(disk, config, supersededMark(own.history.id)));
       const plan = { own, isSuperseded, source: { ...source, url: donor }, report, failures, aside };
       for (const line of planText(config, plan)) operator.say(line);
-      if (!operator.discardsOwnData) {
-        refuseLowerRevision(config, plan);
-        await operator.ask(lossesOf(config, plan));
-      }
+      if (!operator.discardsOwnData) await operator.ask(lossesOf(config, plan));
 
       const admission = new Admission(this.#deps, source, finding, finding.ids);
       const formerRole = own?.members.find(({ id }) => id === own.memberId)?.role ?? "voter";

@@ -2,20 +2,19 @@
 import { hexId } from "../../../../api/ids.ts";
 import type { Loss } from "../../../../platform/loss.ts";
 import type { Config } from "../../../../server/config/config.ts";
-import { ConfigError } from "../../../../server/config/flag-values.ts";
 import type { Inspected } from "../../../../server/datadir/inspection.ts";
 import { timelineText } from "../../../../server/datadir/timeline/timeline-text.ts";
 import type { MemberList } from "../../../../server/lifecycle/survey.ts";
-import type { Report } from "../../../../server/member/timeline/report.ts";
+import type { TimelineReport } from "../../../../server/member/timeline/report.ts";
 import { DISCARD_FLAG } from "./operator.ts";
 
 export interface Replacement {
   /** Undefined if the member has neither a store nor a log. */
   readonly own: Inspected | undefined;
-  /** The member has met the promoted replicas of its cluster. */
+  /** The member has yielded to a rival. */
   readonly isSuperseded: boolean;
   readonly source: MemberList;
-  readonly report: Report;
+  readonly report: TimelineReport;
   /** Why other peers have not answered. */
   readonly failures: readonly string[];
   /** The directories to which the former data moves. */
@@ -54,19 +53,6 @@ function dataText({ clusterId, history, state, log, damage }: Inspected): string
   ].join("");
 }
 
-/** Clients have written to this member since its recovery, and their fencing tokens would fall. Throws ConfigError. */
-export function refuseLowerRevision({ name }: Config, { own, isSuperseded, source, report }: Replacement): void {
-  const { recovery, id } = own?.history ?? {};
-  const revision = own?.state?.revision ?? 0;
-  if (recovery === undefined || isSuperseded || id === report.history?.id) return;
-  if (revision <= Math.max(recovery.revision, report.revision)) return;
-  throw new ConfigError(
-    `${name} was recovered, and has taken writes up to revision ${revision}, but the cluster at ${source.url} has only ` +
-      `${report.revision}. Stop all members, and run \`quorate restore\` for the member whose data you want, which raises the ` +
-      `revision above both. To let the revision fall instead, add ${DISCARD_FLAG}; nothing was changed`,
-  );
-}
-
 /** A member that was only removed has nothing that its cluster lacks. Data without a timeline id cannot show that. */
 export function lossesOf({ name, dataDir }: Config, { own, source, report }: Replacement): Loss[] {
   if (own === undefined) return [];
@@ -78,6 +64,9 @@ export function lossesOf({ name, dataDir }: Config, { own, source, report }: Rep
   const isSameTimeline =
     own.history !== undefined && own.history.id === report.history?.id && own.clusterId === source.clusterId;
   if (isSameTimeline && own.state !== undefined && own.state.revision <= report.revision) return [];
-  const text = `${name} gives up its own data, which may have writes that the cluster at ${source.url} lacks`;
+  const revision = own.state?.revision ?? 0;
+  const fall =
+    revision > report.revision ? `. For its clients, the revision falls from ${revision} to ${report.revision}` : "";
+  const text = `${name} gives up its own data, which may have writes that the cluster at ${source.url} lacks${fall}`;
   return [{ text, flag: DISCARD_FLAG }];
 }

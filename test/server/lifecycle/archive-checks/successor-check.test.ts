@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import type { Archive } from "../../../../src/server/archive/archive.ts";
 import type { Overview } from "../../../../src/server/archive/overview.ts";
+import { SuccessorCheck } from "../../../../src/server/lifecycle/archive-checks/successor-check.ts";
 import type { LoopDeps } from "../../../../src/server/lifecycle/host.ts";
-import { SuccessorCheck } from "../../../../src/server/lifecycle/split-brain/successor-check.ts";
 import { FakeEnv } from "../../../support/fake-env.ts";
 import { silent } from "../../../support/silent-logger.ts";
 import { disksOf } from "../situations.ts";

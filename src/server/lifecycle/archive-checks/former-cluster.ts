@@ -8,7 +8,7 @@ import type { MemberData } from "../../datadir/start/member-data.ts";
 import type { Source } from "../../recovery/source.ts";
 import { sourcesInArchive } from "../../recovery/survey.ts";
 import { withTimeout } from "../../replication/timers.ts";
-import type { Action, Situation } from "../decisions/actions.ts";
+import type { Situation } from "../decisions/actions.ts";
 import type { LoopDeps } from "../host.ts";
 import { ANSWER_MS, LOOK_EVERY_MS, type SuccessorCheck } from "./successor-check.ts";
 
@@ -26,27 +26,28 @@ export class FormerCluster {
     this.#archive = untilAborted(archive, deps.stopSignal);
   }
 
-  /** Returns why the member must wait instead. Empty members with --join have their own rule (decisions/bootstrap-or-restore.ts). */
-  async objectionTo(action: Action, situation: Situation, data: MemberData | undefined): Promise<string | undefined> {
+  /** Returns why the member must not begin to serve. Empty members with --join have their own rule (decisions/bootstrap-or-restore.ts). */
+  async find(situation: Situation, data: MemberData | undefined): Promise<string | undefined> {
     const { config, survey, finding, succession } = situation;
     // If a peer answers, the archive may have the cluster that it has just bootstrapped.
-    if (action.kind === "bootstrap" && config.join === undefined && survey.lists.length === 0)
-      return await this.#objection(undefined, 1);
-    const isAlone = action.kind === "run" && finding.kind === "intact" && finding.isOnlyVoter;
-    const hasReadArchive = succession !== undefined && !this.#successorCheck.isPostponed;
+    const isNew = finding.kind === "empty" && config.join === undefined && config.initialClusterState === "new";
+    if (isNew && survey.lists.length === 0) return await this.#objection(undefined, 1);
+    const isAlone = finding.kind === "intact" && finding.isOnlyVoter;
+    const hasReadArchive = succession?.kind === "none" && !this.#successorCheck.isPostponed;
     if (isAlone && hasReadArchive && data?.timeline.history?.origin === "founded")
       return await this.#objection(data.timeline.history.id, data.machine.mvcc.currentRevision);
     this.rival = undefined;
+    this.#nextLookAt = Number.NEGATIVE_INFINITY;
     return undefined;
   }
 
   /** A member without data has no timeline. An archive that is away holds no member back. */
   async #objection(timelineId: string | undefined, revision: number): Promise<string | undefined> {
     const { env, log, stopSignal } = this.#deps;
-    if (this.rival === undefined || env.now() >= this.#nextLookAt) {
+    if (env.now() >= this.#nextLookAt) {
       const timeout = new Error(`the archive did not answer within ${ANSWER_MS} ms`);
       try {
-        this.rival = await withTimeout(env, this.#find(timelineId, revision), ANSWER_MS, timeout);
+        this.rival = await withTimeout(env, this.#read(timelineId, revision), ANSWER_MS, timeout);
       } catch (error) {
         stopSignal.throwIfAborted();
         log.warn({ error: messageOf(error) }, "could not check whether the archive has a former cluster");
@@ -61,7 +62,7 @@ export class FormerCluster {
     );
   }
 
-  async #find(timelineId: string | undefined, revision: number): Promise<Source["archivedRival"]> {
+  async #read(timelineId: string | undefined, revision: number): Promise<Source["archivedRival"]> {
     const archive = this.#archive;
     const { records } = await readRegister(archive);
     // A cluster that has used this archive before is no newcomer, whatever a copy has written there.
