@@ -72,7 +72,7 @@ export const SUITES: Readonly<Record<string, Suite>> = {
   "quick-search": { tier: "ci", command: "npm run explore -- --quick --jobs CORES", cores: 1 },
   simulations: {
     tier: "ci",
-    files: ["simulator/*.ci", "server/{datadir/files/install,lifecycle/all-situations,recovery/*}.ci"],
+    files: ["{explore,simulator}/*.ci", "server/{datadir/files/install,lifecycle/all-situations,recovery/*}.ci"],
     cores: 1,
     isBackground: true,
   },
