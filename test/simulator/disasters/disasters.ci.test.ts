@@ -101,8 +101,8 @@ test.each<Mistake & { disaster: Disaster; checker: string }>([
   {
     name: "the plan overlooks members that are out of service",
     file: "src/server/recovery/plan.ts",
-    from: "!holder.hasLostFiles && !isStray(holder)",
-    to: 'holder.kind !== "offline" && !isStray(holder)',
+    from: "const holders = sources.filter(isHolder);",
+    to: 'const holders = sources.filter(isHolder).filter(({ kind, birth }) => kind !== "offline" || birth);',
     disaster: STALE_SURVIVOR,
     checker: "durability",
   },
