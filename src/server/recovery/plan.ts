@@ -217,7 +217,8 @@ export function isBootstrapBeside(source: Source, other: Source): boolean {
   const votersIn = (list: readonly ListedMember[]): number => list.filter(({ isVoter }) => isVoter).length;
   const lead = votersIn(members) - votersIn(source.members);
   const isInPlace = source.missesMembers || members.some((member) => [name, ""].includes(member.name));
-  return isInPlace && (lead > 0 || (lead === 0 && isHigher));
+  // A backup may list members that its cluster has removed since.
+  return isInPlace && ((lead > 0 && !standsIn) || (lead >= 0 && isHigher));
 }
 
 /** Whether an operator has recovered the timeline of `former` as that of `source`. */

@@ -10,5 +10,7 @@ import { startData } from "../../server/datadir/start-data.ts";
 export async function forceKeepingRevision(dataDir: string, name: string): Promise<void> {
   const config = configOf({ "data-dir": dataDir, name });
   const deps = { ...new Machine().deps, disk: nodeDisk, openBackend: (path: string) => openLevelBackend(path) };
-  await release(await forceNewCluster(config, deps, await startData(config, deps), { keepsRevision: true }));
+  await release(
+    await forceNewCluster(config, deps, await startData(config, deps), { keepsRevision: true, isFromFlag: true }),
+  );
 }

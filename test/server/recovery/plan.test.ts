@@ -240,6 +240,14 @@ describe("the next step", () => {
     const production = [running(2, 50, fresh), running(3, 50, fresh)];
     expect(nextStep([alone, ...production], [])?.step).toMatchObject({ stop: ["m1"], run: { command: "heal" } });
   });
+
+  test("keeps a cluster beside its own backup on a machine that it has removed", () => {
+    const shrunk = { hasLeader: true, members: members.slice(0, 2) };
+    const birth = { stage: "waiting", revision: 2e9, replaces: members } as const;
+    const tried = damaged(3, 4, { timeline: undefined, clusterId: "d", birth, isSuperseded: true });
+    const step = nextStep([running(1, 6, shrunk), running(2, 6, shrunk), tried], [])?.step;
+    expect(step).toMatchObject({ stop: ["m3"], run: { machine: "m3", command: "heal" } });
+  });
 });
 
 test("voters that all lack archived entries are no quorum", () => {
