@@ -178,8 +178,8 @@ function birthOf({ source, silent }: Awaiting, processes: readonly Source[], sil
     !isUnborn(each) || (each.birth?.stage === "gathering" && (each.isSuperseded || !isSameTimeline(each, source)));
   const isReplaced = (each: Source) => birth?.replaces.some((voter) => [each.name, ""].includes(voter.name));
   const holder = processes.find((each) => each.extent && isOutside(each) && !each.isHealCommand && isReplaced(each));
-  const absent = silent.some((voter) => voter.name === "") ? silentMachines : silent.map(labelOfListed);
-  const machine = holder?.name ?? absent[0];
+  const missing = silent.some((voter) => voter.name === "") ? silentMachines : silent.map(labelOfListed);
+  const machine = holder?.name ?? missing[0];
   const alone: NextStep = {
     step: restoreStep(name, [name], ["--confirm-lost"]),
     text: `If the other voters are lost for good, make sure that they never start with their data, and let ${name} continue alone.`,

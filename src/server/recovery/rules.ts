@@ -100,11 +100,11 @@ function beginOrWait(own: Source, birth: BirthState, peers: readonly Source[], o
     }));
   const given = birth.replaces.length - others.filter(({ isLost }) => !isLost).length;
   const needs = birth.isAlone || others.length === 0 ? 0 : Math.max(0, majority(birth.replaces.length) - given);
-  const absent = others.filter(
+  const missing = others.filter(
     ({ urls, isLost }) => !isLost && !peers.some((peer) => isAt(peer, urls) && offers(peer)),
   );
-  const lacks = needs - others.filter((voter) => !voter.isLost && !absent.includes(voter)).length;
-  if (lacks > 0) return { kind: "wait", reason: waitingText(lacks, absent), lacks } as const;
+  const lacks = needs - others.filter((voter) => !voter.isLost && !missing.includes(voter)).length;
+  if (lacks > 0) return { kind: "wait", reason: waitingText(lacks, missing), lacks } as const;
   const first = { name: own.name, urls: own.urls ?? [], isFirst: true };
   return { kind: "begin", replaces: [first, ...others], needs } as const;
 }
@@ -114,15 +114,15 @@ function gather(own: Source, birth: BirthState, peers: readonly Source[], offers
   const isComing = (peer: Source): boolean =>
     offers(peer) || (id !== undefined && (peer.follows === id || (peer.timeline?.id === id && !peer.isSuperseded)));
   const awaited = birth.replaces.filter(({ urls }) => !overlap(urls, own.urls) && !overlap(urls, voterUrlsOf(own)));
-  const absent = awaited.filter(({ urls }) => !peers.some((peer) => isAt(peer, urls) && isComing(peer)));
-  const lacks = (birth.missingVoters ?? 0) - (awaited.length - absent.length);
-  return lacks > 0 ? { kind: "run", reason: waitingText(lacks, absent), lacks } : RUN;
+  const missing = awaited.filter(({ urls }) => !peers.some((peer) => isAt(peer, urls) && isComing(peer)));
+  const lacks = (birth.missingVoters ?? 0) - (awaited.length - missing.length);
+  return lacks > 0 ? { kind: "run", reason: waitingText(lacks, missing), lacks } : RUN;
 }
 
-function waitingText(lacks: number, absent: readonly ReplacedVoter[]): string {
+function waitingText(lacks: number, missing: readonly ReplacedVoter[]): string {
   return (
     `its recovered data takes no write without a majority of the former voters, and waits for ${lacks} of ` +
-    `${absent.map(labelOfListed).join(", ")}. Run the same restore or \`quorate heal\` there. If they are lost for good, stop this ` +
+    `${missing.map(labelOfListed).join(", ")}. Run the same restore or \`quorate heal\` there. If they are lost for good, stop this ` +
     "member, and run `quorate restore --confirm-lost` with its settings"
   );
 }
