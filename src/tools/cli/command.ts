@@ -19,6 +19,8 @@ export interface Command {
   readonly examples: readonly string[];
   /** The command receives all words except its own flags as arguments, and reads them as the flags of a member. */
   readonly takesMemberFlags?: true;
+  /** The position of the argument that names a program to run. The flags of the command end there. */
+  readonly programAt?: number;
   /** The command accepts the global flags only because scripts for etcdctl pass them, so its help leaves them out. */
   readonly ignoresGlobalFlags?: true;
   /** The exit code after a UsageError. By default it is 1, as in etcdctl. */

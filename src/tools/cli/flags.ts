@@ -139,18 +139,25 @@ interface Syntax {
   readonly keepsOthers?: boolean;
   /** A value that looks like a flag needs "=". So `--dir $EMPTY --systemd` is an error, whereas etcdctl would run it. */
   readonly isStrict?: boolean;
+  /**
+   * The position of the argument that names a program to run. With `isStrict`, all later words belong to that program. Without it,
+   * flags may still follow, as in scripts for etcdctl.
+   */
+  readonly programAt?: number | undefined;
 }
 
 /** Returns undefined if the words ask for help. Throws UsageError. */
 export function parseFlags(
   known: readonly Flag[],
   words: readonly string[],
-  { keepsOthers = false, isStrict = false }: Syntax = {},
+  { keepsOthers = false, isStrict = false, programAt = Number.POSITIVE_INFINITY }: Syntax = {},
 ): ParsedWords | undefined {
   const flags = new Flags(known);
   const args: string[] = [];
   for (let at = 0; at < words.length; at++) {
     const word = words[at] as string;
+    const hasProgram = args.length > programAt;
+    if (hasProgram && isStrict) return { flags, args: [...args, ...words.slice(at)], beforeDashes: undefined };
     if (keepsOthers && !known.some(({ name }) => word.split("=")[0] === `--${name}`)) {
       if (isHelpFlag(word)) return undefined;
       args.push(word);
@@ -163,9 +170,11 @@ export function parseFlags(
       args.push(word);
       continue;
     }
-    for (const found of flagsIn(known, word)) {
-      if (found.flag === "help") return undefined;
-      const { flag, value } = found;
+    if (word === "-h" || word === "--help") {
+      if (hasProgram) throw new UsageError(`${word} follows the program. Put -- before a program that has flags`);
+      return undefined;
+    }
+    for (const { flag, value } of flagsIn(known, word)) {
       const text = value ?? words[++at];
       const missing = `flag needs an argument: ${word.startsWith("--") ? word : `'${flag.short}' in ${word}`}`;
       if (text === undefined) throw new UsageError(missing);
@@ -178,10 +187,11 @@ export function parseFlags(
   return { flags, args, beforeDashes: undefined };
 }
 
-type FlagInWord =
-  | { readonly flag: "help" }
+interface FlagInWord {
+  readonly flag: Flag;
   /** Without a value, the next word is the value. */
-  | { readonly flag: Flag; readonly value: string | undefined };
+  readonly value: string | undefined;
+}
 
 /** A word has several flags if they are short, as in `-it`. */
 function* flagsIn(known: readonly Flag[], word: string): Generator<FlagInWord> {
@@ -189,14 +199,13 @@ function* flagsIn(known: readonly Flag[], word: string): Generator<FlagInWord> {
   if (long !== null) {
     const [, name = "", value] = long;
     if (name === "help" && boolOf(value ?? "") === false) return;
-    if (name === "help") return yield { flag: "help" };
+    if (name === "help") throw new UsageError(`--help takes no value. ${DASHES_HINT}`);
     const flag = known.find((flag) => flag.name === name || flag.alias === name);
     if (flag === undefined) throw unknownFlag(`unknown flag: --${name}`, name, known);
     return yield { flag, value: value ?? (flag.kind === "bool" ? "true" : undefined) };
   }
   for (let at = 1; at < word.length; at++) {
     const char = word[at] as string;
-    if (char === "h") return yield { flag: "help" };
     const flag = known.find(({ short }) => short === char);
     if (flag === undefined) throw unknownFlag(`unknown shorthand flag: '${char}' in ${word}`, word, known);
     const rest = word.slice(at + 1);
@@ -206,10 +215,13 @@ function* flagsIn(known: readonly Flag[], word: string): Generator<FlagInWord> {
   }
 }
 
+const DASHES_HINT = 'Put -- before an argument that begins with "-".';
+
 function unknownFlag(message: string, written: string, known: readonly Flag[]): UsageError {
   const names = known.flatMap(({ name, alias }) => (alias === undefined ? [name] : [name, alias]));
   const spellings = [...names, "help"].map((name) => `--${name}`);
-  return new UsageError(message + spellingHint(written.split("=")[0] as string, spellings));
+  const hint = /\s/.test(written) ? `\n${DASHES_HINT}` : spellingHint(written.split("=")[0] as string, spellings);
+  return new UsageError(message + hint);
 }
 
 export const variableOf = ({ name }: Pick<Flag, "name">): string =>

@@ -92,4 +92,5 @@ export const parseFor = (program: Program, command: LoadedCommand, words: readon
   parseFlags(flagsOf(program, command), words, {
     keepsOthers: command.takesMemberFlags === true,
     isStrict: program === "quorate" || command.isAddition,
+    programAt: command.programAt,
   });

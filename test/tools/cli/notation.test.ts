@@ -104,9 +104,31 @@ describe("flags", () => {
     expect(parse("-h")).toBeUndefined();
   });
 
+  test.each(["-h db1", "-hello", "-ih", "-h=x", "--help=a b"])("%s does not ask for help", (word) => {
+    expect(() => parse("a", word)).toThrow(/unknown shorthand flag: 'h'|takes no value/);
+  });
+
+  test("end at the name of a program", () => {
+    const job = ["pg_dump", "-h", "db1", "--limit=1", "--", "--help"];
+    for (const before of [
+      ["a", "--limit", "3"],
+      ["--limit=3", "a", "--"],
+    ]) {
+      const parsed = parseFlags(known, [...before, ...job], { isStrict: true, programAt: 1 });
+      expect([parsed?.args, parsed?.flags.number("limit")]).toEqual([["a", ...job], 3n]);
+    }
+    expect(parseFlags(known, ["a", "-h"], { isStrict: true, programAt: 1 })).toBeUndefined();
+  });
+
+  test("may follow a program in a script for etcdctl, but help may not", () => {
+    expect(parseFlags(known, ["a", "job", "--prefix"], { programAt: 1 })?.args).toEqual(["a", "job"]);
+    expect(() => parseFlags(known, ["a", "job", "-h", "db1"], { programAt: 1 })).toThrow("Put -- before");
+  });
+
   test.each([
     ["--none", "unknown flag: --none"],
     ["-ix", "unknown shorthand flag: 'x' in -ix"],
+    ["-h db1", 'Put -- before an argument that begins with "-".'],
     ["--limit", "flag needs an argument: --limit"],
     ["-w", "flag needs an argument: 'w' in -w"],
     ["--limit=x", 'invalid argument "x" for "--limit" flag: strconv.ParseInt: parsing "x": invalid syntax'],

@@ -28,12 +28,13 @@ export const lock: Command = {
   args: "NAME [PROGRAM ARGS]",
   about: "hold a lock while a program runs, or until an interrupt",
   notes: [
-    "PROGRAM gets ETCD_LOCK_KEY and ETCD_LOCK_REV. Put -- before it if it has flags.",
+    "PROGRAM gets ETCD_LOCK_KEY and ETCD_LOCK_REV. The flags of lock stand before it.",
     "If the lock cannot be renewed, PROGRAM and its children are ended before",
     "another client can get the lock, and the command fails.",
   ],
   flags: [flag("ttl", "seconds after which others get the lock if this command fails", "number", "10")],
   examples: ["deploy -- ./deploy.sh --all"],
+  programAt: 1,
   run: onCluster(async (call) => {
     const { args, flags, session, deps } = call;
     const [name, ...program] = args;
