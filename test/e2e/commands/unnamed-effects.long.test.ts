@@ -182,11 +182,13 @@ test("a password is the whole line, and never empty", async () => {
   }
   const etcdctl = join(directoryForTest(), "etcdctl");
   symlinkSync(quorate, etcdctl);
-  const first = await piped("two words\\n", "user add ann --interactive=false", etcdctl);
-  expect(first).toMatchObject({ code: 0, stderr: expect.stringContaining("only the first word") });
+  expect((await piped("two words\\n", "user add ann --interactive=false", etcdctl)).code).toBe(0);
+  for (const words of ["user add bob", "user passwd ann"]) {
+    expect((await piped("", `${words} --interactive=false`, etcdctl)).code).toBe(128);
+  }
   await type("auth enable");
   const logsIn = async (user: string) => (await typed(["member", "list", `--user=${user}`])).code === 0;
-  expect([await logsIn(`root:${phrase}`), await logsIn("root:my"), await logsIn("ann:two")]).toEqual([
+  expect([await logsIn(`root:${phrase}`), await logsIn("root:my"), await logsIn("ann:two words")]).toEqual([
     true,
     false,
     true,

@@ -131,14 +131,12 @@ export const revokeRole: Command = {
 };
 
 /** Asks for a password twice, or reads it from the standard input. */
-async function passwordOf({ flags, input, program, deps }: Call, name: string): Promise<string> {
+async function passwordOf({ flags, input }: Call, name: string): Promise<string> {
   if (!flags.bool("interactive")) {
-    const line = (await input.line()) ?? "";
-    if (program === "quorate") return line;
-    const [word = "", ...more] = line.trim().split(/\s/);
-    if (more.length > 0)
-      deps.err("warning: etcdctl takes only the first word as the password. quorate takes the line\n");
-    return word;
+    // etcdctl would cut a passphrase at its first space, and store an empty password if there is no input.
+    const line = await input.line();
+    if (!line) throw badArguments("empty password: write it to the standard input, as one line");
+    return line;
   }
   const password = await input.secret(`Password of ${name}: `);
   if (password === "") throw badArguments("empty password");
