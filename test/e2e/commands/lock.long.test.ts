@@ -121,6 +121,35 @@ test.each([
   expect([await job.ended, job.read("got"), await holders(signal)]).toEqual([0, `${signal} SIGUSR2 `, 0]);
 });
 
+test.each(["SIGTERM", "SIGHUP"] as const)("%s does not reach the running task of the job", async (signal) => {
+  const script = `trap ': >got' ${signal.slice(3)}; exec 3<&0; (: >ready; read line <&3) & wait $!; wait $!`;
+  const job = await lock(`task-${signal}`, script);
+  job.child.kill(signal);
+  await expect.poll(() => job.read("got"), PATIENT).toBe("");
+  job.child.stdin.end("finish\n");
+  expect(await job.ended, job.output()).toBe(0);
+});
+
+test("a signal that kills the job's program also ends its children", async () => {
+  const job = await lock("orphans", "env -i sleep 100 & echo $! >pids; : >ready; wait");
+  job.child.kill("SIGTERM");
+  expect([await job.ended, job.running()]).toEqual(["SIGTERM", 0]);
+});
+
+test.each([":", "trap '' HUP", "ulimit -Sn 300"])("after `%s`, the job has the caller's settings", async (setting) => {
+  const given = { "spring.profile": "a\nb=c", "a-b": "x".repeat(100_000), BASH_ENV: "/it's/missing", plain: "1\n.=2" };
+  // Node has raised its own limit, so a shell reports that of the job.
+  const report = `sh -c 'ulimit -Sn'; exec "$NODE" -p 'JSON.stringify(process.env)'`;
+  const script = `${setting}; task() { :; }; export -f task; ulimit -Sn; exec "$QUORATE" lock settings bash -c "$0"`;
+  const variables = { ...env(), ...given, NODE: process.execPath };
+  const { stdout, stderr } = await run("bash", ["-c", script, report], { env: variables });
+  const [own, ofJob, text = ""] = stdout.split("\n");
+  expect([ofJob, stderr]).toEqual([own, ""]);
+  const got = JSON.parse(text);
+  expect(got).toMatchObject({ ...given, "BASH_FUNC_task%%": expect.any(String) });
+  expect(Object.keys(got).filter((name) => name.startsWith("QUORATE_CALLER"))).toEqual([]);
+});
+
 test("at a terminal, the job reads its input, and Ctrl-C ends it with its children", async () => {
   const file = join(directoryForTest(), "job");
   writeFileSync(file, "sleep 100 & echo $! >pids; : >ready; read a; read b </dev/tty; echo $a $b >got; wait");

@@ -1,13 +1,11 @@
-/** Passes the signals of this process on to a job, unless the job has got them too. */
+/** Passes the signals of this process on to the program of a job, unless it has got them too. That program decides about its children. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { settledWithin } from "../../../../platform/abortable.ts";
 import type { JobProcesses } from "./job-processes.ts";
 import { runningProcesses } from "./process-table.ts";
 
-/** These go to all processes of the job, because a shell acts on them only after its current command has ended. */
 export const ENDING_SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT"] as const;
-/** These go only to the job's program. */
 const USER_SIGNALS = ["SIGUSR1", "SIGUSR2"] as const;
 const WITNESS_MS = 1_000;
 
@@ -45,13 +43,12 @@ export class SignalRelay {
 
   /** The listeners stay, so that a late signal does not keep the command from releasing its lock. */
   start(job: JobProcesses, first: number): void {
-    // A listener for SIGHUP means that it is ignored, as under nohup.
+    // A listener for SIGHUP means that it is ignored, as under nohup. The program then ignores it too, unless it has a handler.
     const ignoresHangUp = process.listenerCount("SIGHUP") > 0;
     for (const signal of ENDING_SIGNALS) {
-      if (signal === "SIGHUP" && ignoresHangUp) continue;
       process.on(signal, () => {
-        this.wasInterrupted = true;
-        void this.#pass(signal, job);
+        if (signal !== "SIGHUP" || !ignoresHangUp) this.wasInterrupted = true;
+        void this.#pass(signal, job, first);
       });
     }
     for (const signal of USER_SIGNALS) process.on(signal, () => void this.#pass(signal, job, first));
@@ -62,11 +59,12 @@ export class SignalRelay {
     this.#witness.close();
   }
 
-  async #pass(signal: NodeJS.Signals, job: JobProcesses, only?: number): Promise<void> {
+  async #pass(signal: NodeJS.Signals, job: JobProcesses, first: number): Promise<void> {
     if (this.#isClosed) return;
     const witness = this.#witness;
     this.#witness = new Witness();
-    const rows = job.list().filter(({ pid }) => only === undefined || pid === only);
+    // The listing also records the children, which must be ended if the program dies of the signal.
+    const rows = job.list().filter(({ pid }) => pid === first);
     const own = (await witness.hasGot(signal)) ? runningProcesses().find(({ pid }) => pid === process.pid) : undefined;
     job.send(
       rows.filter(({ group }) => group !== own?.group),
