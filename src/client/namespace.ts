@@ -46,7 +46,7 @@ export class Namespace extends Keys<string> {
 
   /**
    * Waits until no other program has the lock of this name. The lock stores its queue under the prefix `NAME/`. Any other
-   * key with that prefix blocks the lock, and a warning names it.
+   * key with that prefix blocks the lock. The call rejects if such a key has no lease, and otherwise a warning names it.
    */
   async lock(name: string, options: TurnOptions = {}): Promise<Turn> {
     checkOptions("lock()", options, TURN_OPTIONS);

@@ -1,4 +1,4 @@
-/** Warns of keys of other programs that disturb a lock or an election. */
+/** Reports keys of other programs that disturb a lock or an election. */
 import { decode } from "../../proto/codec.ts";
 import { KeyValue } from "../../proto/generated/mvccpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
@@ -11,6 +11,15 @@ import { warnOnce } from "./warn-once.ts";
 
 /** A lease id, as this library, etcd and etcd3 write it. */
 const CANDIDATE = /^-?[\da-f]+(-[\da-f]{8})?$/;
+
+/** A key without a lease is in the queue. It is no candidate's key and never expires, so a wait behind it would not end. */
+export class BlockedQueueError extends Error {
+  constructor(key: string) {
+    super(
+      `the key ${JSON.stringify(key)} has no lease, and blocks the lock or election whose name it begins with: choose another name, or move the key`,
+    );
+  }
+}
 
 /** The client cannot skip such a key, because etcd's clients count it, and all must agree on the holder. */
 export function warnUnlessCandidate(name: string, key: string, lease: bigint | undefined): void {

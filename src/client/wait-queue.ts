@@ -11,7 +11,7 @@ import { type Key, keyBytes, keyText } from "./key-range.ts";
 import { Keys } from "./keys.ts";
 import { type Lease, LeaseLostError } from "./lease.ts";
 import { get, put } from "./operations.ts";
-import { warnUnlessCandidate } from "./queue-warnings.ts";
+import { BlockedQueueError, warnUnlessCandidate } from "./queue-warnings.ts";
 import { CompactedError, RequestError, throwBusyAsUnavailable } from "./request-error.ts";
 
 /** A program's place in the queue for a name. The first program holds the lock, or leads. */
@@ -22,7 +22,10 @@ export interface Place<Name extends Key = string> {
 }
 
 const BY_CREATION = 2;
+const ASCENDING = 1;
 const DESCENDING = 2;
+/** A key without a lease never leaves, so it ends up among the first keys of its queue. */
+const CHECKED_KEYS = 100;
 const RETRY_MS = 500;
 /**
  * How long a caller that cancels waits for the deletion of its key. Without the wait, a program that exits at once would
@@ -68,7 +71,7 @@ export class WaitQueue<Value> {
     }
   }
 
-  /** Resolves when all earlier keys are deleted. Rejects if the key of this place was deleted meanwhile. */
+  /** Resolves when all earlier keys are deleted. Rejects if one has no lease, or if the key of this place was deleted meanwhile. */
   async wait({ key, revision }: Place, signal: AbortSignal): Promise<void> {
     for (;;) {
       const before = await this.#predecessor(revision, signal);
@@ -120,17 +123,28 @@ export class WaitQueue<Value> {
       ...this.#context.prefix.range({ prefix: `${this.#name}/` }),
       maxCreateRevision: revision - 1,
       sortTarget: BY_CREATION,
-      sortOrder: DESCENDING,
-      limit: 1,
       // etcd 3.7 would leave out the lease too.
       keysOnly: false,
     };
-    const { kvs } = await this.#read(request, signal);
+    const { kvs, more } = await this.#read({ ...request, sortOrder: DESCENDING, limit: 1 }, signal);
     if (kvs[0] === undefined) return undefined;
+    this.#requireLeases(kvs);
+    // The predecessor may be a client of etcd, which waits behind such a key without end.
+    if (more) {
+      const first = await this.#read({ ...request, sortOrder: ASCENDING, limit: CHECKED_KEYS }, signal);
+      this.#requireLeases(first.kvs);
+    }
     const { key, createRevision, lease } = decode(KeyValue, kvs[0]);
     const wire = this.#context.prefix.strip(key);
     warnUnlessCandidate(this.#name, keyText(wire), lease);
     return { key: keyBytes(wire), revision: createRevision };
+  }
+
+  #requireLeases(rows: RangeResponse["kvs"]): void {
+    for (const row of rows) {
+      const { key, lease } = decode(KeyValue, row);
+      if (lease === 0n) throw new BlockedQueueError(keyText(this.#context.prefix.strip(key)));
+    }
   }
 
   #read(request: Partial<RangeRequest>, signal: AbortSignal): Promise<RangeResponse> {

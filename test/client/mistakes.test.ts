@@ -114,6 +114,17 @@ test("a key that blocks a lock or poses as a leader is named", async () => {
   await warnsOf('the key "mailer/cafe" counts as a holder');
 });
 
+test.each(["directly", "behind a waiting client"])("a wait for a key without a lease fails: %s", async (how) => {
+  await db.put("config/theme", "dark");
+  await using lease = await db.lease();
+  if (how !== "directly") await db.put(`config/${lease.id.toString(16)}`, "", { lease: lease.id });
+  const before = await db.count({ prefix: "config/" });
+  for (const wait of [() => db.lock("config"), () => db.tryLock("config"), () => db.election("config").campaign("a")]) {
+    await expect(wait()).rejects.toThrow('the key "config/theme" has no lease');
+  }
+  expect(await db.count({ prefix: "config/" })).toBe(before);
+});
+
 test("a lock and an election of etcd3 with the same name are named", async () => {
   const etcd3 = new Etcd3({ hosts: [...cluster.endpoints] });
   onTestFinished(() => etcd3.close());

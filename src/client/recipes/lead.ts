@@ -7,6 +7,7 @@ import { Denials, denialIn, withCauses } from "../denials.ts";
 import { Lease, LeaseLostError } from "../lease.ts";
 import type { Pair } from "../pair.ts";
 import { writesEnded } from "../pending-writes.ts";
+import { BlockedQueueError } from "../queue-warnings.ts";
 import { throwBusyAsUnavailable } from "../request-error.ts";
 import { retryWhileUnavailable } from "../wait-queue.ts";
 import { type HoldOptions, REVOKE_MS } from "./hold-options.ts";
@@ -84,7 +85,7 @@ async function leadOnce(candidacy: Candidacy, lease: Lease, work: Work, retries:
   };
   probe(isStillFirst, () => isLeading, signal).catch((error) => ended.abort(error));
   try {
-    const turn = await candidacy.campaign({ lease, signal });
+    const turn = await candidacy.campaign({ lease, signal }).catch(throwBlockedAsLost);
     isLeading = true;
     retries.began();
     endWith(turn.signal);
@@ -139,14 +140,15 @@ function warnWhileStuck(key: string, signal: AbortSignal): () => void {
   };
 }
 
-/** Rejects if the first key has no lease. It is not a candidate's key, and all candidates would wait behind it for ever. */
+/** A running service must not end because of a misplaced key. It reports the key, and campaigns again. */
+function throwBlockedAsLost(error: unknown): never {
+  throw error instanceof BlockedQueueError ? new LeaseLostError(error.message) : error;
+}
+
+/** Rejects if the first key has no lease. */
 async function leadingLease(candidacy: Candidacy, signal: AbortSignal): Promise<bigint | undefined> {
   const first = await retryWhileUnavailable(() => candidacy.first(signal).catch(throwBusyAsUnavailable), signal);
-  if (first !== undefined && first.lease === undefined) {
-    throw new LeaseLostError(
-      `the key ${JSON.stringify(first.key)} blocks the election and has no lease: delete it, or give the election another name`,
-    );
-  }
+  if (first !== undefined && first.lease === undefined) throwBlockedAsLost(new BlockedQueueError(first.key));
   return first?.lease;
 }
 

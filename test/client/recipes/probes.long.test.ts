@@ -54,7 +54,7 @@ test.concurrent("a candidate names a key without a lease that blocks it, and lea
   const [work, onRetry] = [vi.fn(), vi.fn()];
   const leading = db.election("blocked").lead("a", work, { onRetry });
   await until("the candidate reports an error", () => onRetry.mock.calls.length > 0);
-  expect(onRetry.mock.lastCall?.[0].message).toContain('the key "blocked/settings" blocks the election');
+  expect(onRetry.mock.lastCall?.[0].message).toContain('the key "blocked/settings" has no lease');
   expect(work).not.toHaveBeenCalled();
   await db.delete("blocked/settings");
   await leading;
