@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { rpcs } from "../../../proto/generated/services.ts";
+import { localClusterId } from "../../../src/tools/cli/backup/local-cluster.ts";
 import { type Cluster, quorate, startCluster } from "../../support/cluster.ts";
 import { etcdBinary, run } from "../../support/etcdctl.ts";
 import { metricsOf, sumOf } from "../../support/metrics.ts";
@@ -27,14 +28,19 @@ describe.each(programs)("quorate backup of %s", (program, binary) => {
   const backUp = (endpoints: readonly string[], ...flags: string[]) =>
     run(quorate, ["backup", directory, `--endpoints=${endpoints}`, "--dial-timeout=5s", ...flags]);
 
-  test.skipIf(program === "quorate")("saves, but deletes nothing, because the timeline is unknown", async () => {
+  test.skipIf(program === "quorate")("deletes only old backups of its cluster on this machine", async () => {
     const id = (await cluster.client().status()).header?.clusterId.toString(16);
-    const old = `backup-20200101T000000Z-${id}-rev1.db`;
-    await writeFile(join(directory, old), "");
+    const place = localClusterId(
+      [],
+      cluster.endpoints.map((endpoint) => `http://${endpoint}`),
+    );
+    const old = (origin: string) => `backup-20200101T000000Z-${origin}-rev1.db`;
+    const kept = [`${id}-0123456789abcdef`, `abc-${place}`, `${id}`].map(old);
+    for (const name of [...kept, old(`${id}-${place}`)]) await writeFile(join(directory, name), "");
     const { code, stdout, stderr } = await backUp(cluster.endpoints, "--keep=1");
-    expect([code, stderr]).toEqual([1, expect.stringContaining("the backup is saved, but no old one was deleted")]);
-    const [, saved = ""] = /^Saved and checked .*\/(backup-.*-rev2\.db): 1 key\n$/.exec(stdout) ?? [];
-    expect((await readdir(directory)).sort()).toEqual([old, saved]);
+    expect([code, stderr]).toEqual([0, ""]);
+    const [, saved = ""] = /^Saved and checked .*\/(backup-.*-rev2\.db): 1 key\nDeleted .*\n$/.exec(stdout) ?? [];
+    expect((await readdir(directory)).sort()).toEqual([...kept, saved].sort());
   });
 
   test.runIf(program === "quorate")(

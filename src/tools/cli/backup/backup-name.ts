@@ -4,7 +4,7 @@ const BACKUP_NAME = /^backup-\d{8}T\d{6}Z-([0-9a-f]+)(?:-([0-9a-f]{16}))?-rev(\d
 export interface BackupOrigin {
   /** Clusters with the same peer URLs and token have the same id. */
   readonly clusterId: string;
-  /** A cluster with members of etcd has no timeline id. */
+  /** Tells such clusters apart. It is the timeline id, or a stand-in for a cluster with members of etcd, which has none. */
   readonly timeline: string | undefined;
   /** The backup contains at least this revision. */
   readonly revision: number;

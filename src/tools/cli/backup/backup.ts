@@ -1,6 +1,7 @@
 /** `quorate backup`: what a nightly job needs around `snapshot save`. */
 import { mkdir, readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
+import { rpcs } from "../../../../proto/generated/services.ts";
 import { DATA_LOST } from "../../../api/data-lost.ts";
 import { hexId } from "../../../api/ids.ts";
 import type { Connection } from "../../../client/connection.ts";
@@ -8,12 +9,13 @@ import { counted } from "../../../platform/text.ts";
 import type { ClientDeps, Command } from "../command.ts";
 import { type Call, onCluster } from "../connection/on-cluster.ts";
 import { isExplained } from "../connection/own-certificate.ts";
-import type { Session } from "../connection/session.ts";
+import { type Session, urlOf } from "../connection/session.ts";
 import { badArguments, CommandFailure, Exit, isRequestError, messageOf, requestMessage } from "../failure.ts";
 import { flag } from "../flags.ts";
 import { type BackupOrigin, backupName, originOfBackup } from "./backup-name.ts";
 import { checkedKeyCount } from "./declarations.ts";
 import { compareCopies, hasLostData, lastCopies } from "./last-copy.ts";
+import { localClusterId } from "./local-cluster.ts";
 import { confirmCurrent, statusWithTimeline } from "./member-state.ts";
 import { saveSnapshot } from "./snapshots.ts";
 
@@ -132,7 +134,7 @@ async function currentMember(session: Session, address: string): Promise<Source 
   try {
     const connection = await session.connect([address]);
     await confirmCurrent(connection);
-    const { header, timeline } = await statusWithTimeline(connection);
+    const { header, timeline = await standInTimeline(session, connection) } = await statusWithTimeline(connection);
     return { connection, clusterId: hexId(header?.clusterId ?? 0n), timeline, revision: header?.revision ?? 0 };
   } catch (error) {
     if (isRequestError(error) && (error.reason === "userEmpty" || error.reason === "permissionDenied")) {
@@ -143,21 +145,24 @@ async function currentMember(session: Session, address: string): Promise<Source 
   }
 }
 
+async function standInTimeline(session: Session, connection: Connection): Promise<string | undefined> {
+  const { members } = await connection.call(rpcs.ClusterMemberList, {}, { isRepeatable: true });
+  const peerUrls = members.flatMap(({ peerURLs }) => peerURLs);
+  // The scheme says nothing about the place.
+  const endpointUrls = (await session.addresses).map((address) => urlOf(address, false).replace(/^https:/, "http:"));
+  return localClusterId(peerUrls, endpointUrls);
+}
+
 /**
  * Deletes only backups of this timeline that this command has named. One with a higher revision stays: the cluster was rolled back
  * since, so that file may be the last copy. A later one also stays: two runs at the same time would otherwise delete each
  * other's backups.
  */
 async function prune(directory: string, saved: string, source: Source, keep: number, deps: ClientDeps): Promise<void> {
-  if (source.timeline === undefined) {
-    throw new CommandFailure(
-      Exit.failed,
-      "the backup is saved, but no old one was deleted: the member tells no timeline id, and other clusters can have its cluster id",
-      "--keep needs Quorate 0.8.0 or later, and a cluster without members of etcd. Leave it out, and delete old backups yourself.",
-    );
-  }
+  const isOwn = (origin: BackupOrigin | undefined): boolean =>
+    origin?.clusterId === source.clusterId && origin.timeline === source.timeline;
   const others = (await readdir(directory))
-    .filter((name) => name < saved && originOfBackup(name)?.timeline === source.timeline)
+    .filter((name) => name < saved && isOwn(originOfBackup(name)))
     .sort()
     .reverse();
   for (const name of others.slice(keep - 1)) {
