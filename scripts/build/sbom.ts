@@ -40,6 +40,9 @@ interface Component {
 const NO_LIBRARIES = ["node", "modules", "napi", "cldr", "tz", "unicode"];
 const NPM_PACKAGES_OF_NODE = ["acorn", "amaro", "undici"];
 
+/** Licenses of code within a package that its package.json does not name. bcrypt has bcrypt.cc and blowfish.cc from OpenBSD. */
+const INNER_LICENSES: ReadonlyMap<string, string> = new Map([["bcrypt", "ISC AND BSD-4-Clause"]]);
+
 export const FORMAT = { bomFormat: "CycloneDX", specVersion: "1.6", version: 1 };
 
 /** Components and their parts. A component is listed once, even if several others contain it. */
@@ -117,7 +120,9 @@ export function levelParts(root: string): Part[] {
 
 export function library(ecosystem: string, { name, version, license }: Part): Component {
   const purl = `pkg:${ecosystem}/${name.split("/").map(encodeURIComponent).join("/")}@${encodeURIComponent(version)}`;
-  const licenses = typeof license === "string" && { licenses: [{ expression: license }] };
+  const inner = ecosystem === "npm" && INNER_LICENSES.get(name);
+  const expression = inner ? `${license} AND ${inner}` : license;
+  const licenses = typeof license === "string" && { licenses: [{ expression }] };
   return { type: "library", "bom-ref": purl, name, version, purl, ...licenses };
 }
 

@@ -46,6 +46,10 @@ test("the SBOM lists the packages of the program and of the console's page, and 
   for (const name of [...bundled, ...others]) expect(names).toContain(name);
   for (const name of ["vitest", "esbuild", "postject", "@grpc/proto-loader"]) expect(names).not.toContain(name);
 
+  expect(sbom.components).toContainEqual(
+    expect.objectContaining({ name: "bcrypt", licenses: [{ expression: "MIT AND ISC AND BSD-4-Clause" }] }),
+  );
+
   const reached = new Set(sbom.dependencies.flatMap(({ dependsOn }) => dependsOn));
   expect(sbom.components.map((component) => component["bom-ref"]).sort()).toEqual([...reached].sort());
 });
