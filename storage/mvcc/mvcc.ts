@@ -207,9 +207,10 @@ export interface Mvcc {
   /**
    * Keeps everything that a read as of `revision` needs, while the read takes several turns of the event loop. Only a
    * compaction with a target above `revision` has to wait for the pin. So a compaction waits only for reads that
-   * started before it was accepted, not for later ones.
+   * started before it was accepted, not for later ones. `onCompacted` is called when such a compaction is accepted, and
+   * must not throw.
    */
-  pin(revision: number): { release(): void };
+  pin(revision: number, onCompacted?: () => void): { release(): void };
   /** The lowest pinned revision. */
   readonly oldestPin: number | undefined;
 

@@ -2,6 +2,7 @@ import { assert } from "../../raft/assert.ts";
 
 interface Pin {
   readonly revision: number;
+  readonly onCompacted: (() => void) | undefined;
   /** The position in the heap. */
   at: number;
 }
@@ -14,8 +15,13 @@ export class Pins {
     return this.#heap[0]?.revision;
   }
 
-  add(revision: number): { release(): void } {
-    const pin = { revision, at: this.#heap.length };
+  /** Notifies the reads for which a compaction to `target` has to wait. */
+  notifyBelow(target: number): void {
+    for (const pin of this.#heap.filter(({ revision }) => revision < target)) pin.onCompacted?.();
+  }
+
+  add(revision: number, onCompacted?: () => void): { release(): void } {
+    const pin = { revision, onCompacted, at: this.#heap.length };
     this.#heap.push(pin);
     this.#raise(pin);
     return { release: () => this.#remove(pin) };

@@ -411,6 +411,7 @@ export class Store implements Mvcc {
     this.pendingCompaction = revision;
     this.#highestSubAtCompactRevision = -1;
     this.#backend.put("meta", SCHEDULED_COMPACT_REVISION, encodeRevision(revision));
+    this.#pins.notifyBelow(revision);
   }
 
   skipTo(revision: number): void {
@@ -455,8 +456,8 @@ export class Store implements Mvcc {
     return new HistorySizes(this.#tree, this.#backend, this.currentRevision);
   }
 
-  pin(revision: number): { release(): void } {
-    return this.#pins.add(revision);
+  pin(revision: number, onCompacted?: () => void): { release(): void } {
+    return this.#pins.add(revision, onCompacted);
   }
 
   get oldestPin(): number | undefined {

@@ -18,12 +18,9 @@ import type { StreamCall } from "../streams/stream-call.ts";
 import { bytesOf } from "./row-fetcher.ts";
 import type { SlicedReader } from "./sliced-reader.ts";
 
-/** A compaction waits for the calls that read its revisions. A call that is older than this fails instead. */
-export const COMPACTION_WAITS_MS = 60_000;
-
 /**
  * Serves one KV.RangeStream call (R-12): the pairs of a range at one revision, in the order of their keys, in responses of
- * limited size. The member holds only a few of them at a time.
+ * limited size. The member holds only a few of them at a time. As in etcd, a compaction of that revision ends the call.
  *
  * A sort target without an order sorts in ascending order, as in Range. That needs all pairs at once, so they are read within the
  * memory budget, and sent in one response.
@@ -35,7 +32,6 @@ export function sendRange(
   options: ServiceOptions,
 ): RequestReceiver<RangeRequest> {
   const { context, responses } = call;
-  const { env } = options;
   return servePaced(call, options, async (request, pace) => {
     validateRange(request);
     const { sortOrder, sortTarget } = request;
@@ -50,24 +46,27 @@ export function sendRange(
     const selection = selectRange(mvcc, request);
     if (selection.kind === "error") throw selection.error;
     const { revision } = selection;
-    const startedAt = env.now();
     const header = server.header(mvcc.currentRevision);
     const send = (rangeResponse: RangeResponse): void => {
       pace.signal.throwIfAborted();
-      if (revision < mvcc.compactRevision && env.now() > startedAt + COMPACTION_WAITS_MS) throw errors.compacted;
       // Permissions may have changed while the values were read.
       server.access.check(context, access);
       responses.send({ rangeResponse });
       pace.sent(bytesOf(rangeResponse.kvs));
     };
-    if (sortTarget !== RangeRequestSortTarget.KEY) {
-      for (const sorted of await reader.read([selection], revision, context)) send({ ...sorted, header });
-      return;
+    const pin = mvcc.pin(revision, () => call.end(errors.compacted));
+    try {
+      if (sortTarget !== RangeRequestSortTarget.KEY) {
+        for (const sorted of await reader.read([selection], revision, context)) send({ ...sorted, header });
+        return;
+      }
+      await reader.streamRange(request, revision, header, context, async (rangeResponse) => {
+        await pace.ready();
+        await claimBudget(context, bytesOf(rangeResponse.kvs));
+        send(rangeResponse);
+      });
+    } finally {
+      pin.release();
     }
-    await reader.streamRange(request, revision, header, context, async (rangeResponse) => {
-      await pace.ready();
-      await claimBudget(context, bytesOf(rangeResponse.kvs));
-      send(rangeResponse);
-    });
   });
 }

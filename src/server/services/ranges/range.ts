@@ -7,8 +7,10 @@ import type { Server } from "../../member/server.ts";
 import { rangeAccess } from "../../state/auth/access.ts";
 import { selectRange } from "../../state/range.ts";
 import type { ServiceOptions } from "../options.ts";
-import { COMPACTION_WAITS_MS } from "./range-stream.ts";
 import type { SlicedReader } from "./sliced-reader.ts";
+
+/** A compaction waits for a large response that is sent in parts. A call that is older than this fails instead. */
+const COMPACTION_WAITS_MS = 60_000;
 
 /** Reads a range from the state of this member. Throws an ApiError if the request is refused. */
 export type ReadRange = (

@@ -26,6 +26,7 @@ let fake: FakeServer;
 let kv: AnyHandler[];
 let stopping: AbortController;
 let budget: ReadBudget;
+let slowestClient: { bytes: number; waitMs: number };
 let checks: Access[];
 let isAllowed: () => boolean;
 
@@ -33,6 +34,7 @@ beforeEach(async () => {
   fake = await FakeServer.open();
   stopping = new AbortController();
   budget = new ReadBudget(1 << 20);
+  slowestClient = { bytes: 1_000, waitMs: 50 };
   checks = [];
   isAllowed = () => true;
   const check = (_: unknown, access: Access): void => {
@@ -43,7 +45,7 @@ beforeEach(async () => {
   const options = serviceOptions({
     env: createNodeEnv(),
     stopping: stopping.signal,
-    slowestClient: { bytes: 1_000, waitMs: 50 },
+    slowestClient,
     sliceWork: 14 * ITEM_WORK,
     streamBudget: budget,
   });
@@ -142,6 +144,19 @@ describe("R-12: RangeStream", () => {
     await until("the end", () => one.ended !== undefined);
     expect(one.ended).toBe("ok");
     expect(one.received.flatMap(({ rangeResponse }) => rangeResponse?.kvs ?? [])).toHaveLength(KEYS);
+  });
+
+  test("a compaction ends the paused calls that read a compacted revision, and no others", async () => {
+    slowestClient.waitMs = 600_000;
+    const { mvcc } = fake.session.machine;
+    const revision = mvcc.currentRevision;
+    const [older, current] = [call({ ...all, revision: revision - 1 }), call(all)];
+    older.room = current.room = 1;
+    await until("the first responses", () => older.received.length === 1 && current.received.length === 1);
+    mvcc.compact(revision);
+    expect([older.ended, current.ended]).toEqual([errors.compacted, undefined]);
+    await until("the compaction can proceed", () => mvcc.oldestPin === revision);
+    current.cancel();
   });
 
   test("ends for a client that receives too slowly, for one that has gone, and when the member stops", async () => {
