@@ -1,7 +1,6 @@
 import { isIPv6 } from "node:net";
 import { inspect } from "node:util";
 import { isSecureUrl, parseAddress } from "../platform/network/address.ts";
-import { isUrl } from "../platform/network/is-url.ts";
 
 const CLIENT_PORT = 2379;
 
@@ -42,7 +41,7 @@ function completed(address: string, hasTls: boolean, isBesideTls = false): strin
   // Load balancers serve TLS at port 443, so a host alone is the same as its URL.
   if (hasTls || isBesideTls) return completed(`https://${place}`, true);
   const [, host, port = CLIENT_PORT] = HOST_AND_PORT.exec(place) ?? [];
-  if (host === undefined || Number(port) === 0 || !isUrl(`http://${host}:${port}`)) throw noAddress(address);
+  if (host === undefined || Number(port) === 0 || !parseAddress(`http://${host}:${port}`)) throw noAddress(address);
   return `${host}:${port}`;
 }
 

@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import type { Socket } from "node:net";
 import { unescape as percentDecoded } from "node:querystring";
-import { isUrl } from "../platform/network/is-url.ts";
+import { parseUrl } from "../platform/network/is-url.ts";
 import { bypassesProxy, type Target } from "../platform/network/no-proxy.ts";
 
 export interface HttpProxy {
@@ -19,9 +19,9 @@ export interface HttpProxy {
 export function proxyFor(target: Target, env: Readonly<Record<string, string | undefined>>): HttpProxy | undefined {
   const value = env["HTTPS_PROXY"] || env["https_proxy"];
   if (!value || bypassesProxy(target, env)) return undefined;
-  const url = value.includes("://") ? value : `http://${value}`;
-  if (!isUrl(url)) return undefined;
-  const { protocol, hostname, port, username, password } = new URL(url);
+  const url = parseUrl(value.includes("://") ? value : `http://${value}`);
+  if (url === undefined) return undefined;
+  const { protocol, hostname, port, username, password } = url;
   return {
     address: `${hostname}:${port || (protocol === "http:" ? 80 : 443)}`,
     credentials: username === "" ? undefined : percentDecoded(`${username}:${password}`),

@@ -35,6 +35,7 @@ test.each([
   ["::1,[::2],[::3]:4", ["[::1]:2379", "[::2]:2379", "[::3]:4"]],
   ["unix:///a,b,unix:///c", ["unix:///a,b", "unix:///c"]],
   ["unix:/run/a", ["unix:/run/a"]],
+  ["481516234299,etcd.1:2,http://etcd.2:3", ["481516234299:2379", "etcd.1:2", "http://etcd.2:3"]],
   ["dns:1,etcd_1:2", ["dns:1", "etcd_1:2"]],
 ])("the addresses %j are %j", (given, addresses) => {
   expect(memberAddresses(given, false)).toEqual(addresses);

@@ -1,5 +1,5 @@
 import type { Socket } from "node:net";
-import { isUrl } from "./is-url.ts";
+import { parseUrl } from "./is-url.ts";
 
 /** An address in a URL. `isSecure` is true for https:// and unixs://, which use TLS. */
 export type Address =
@@ -13,8 +13,9 @@ export type SocketPlace = { readonly host: string; readonly port: number } | { r
 export function parseAddress(url: string): Address | undefined {
   const unix = /^unix(s?):\/\/([^?#]+)/i.exec(url);
   if (unix !== null) return { kind: "unix", isSecure: unix[1] !== "", path: decoded(unix[2] as string) };
-  if (!isUrl(url)) return undefined;
-  const { protocol, hostname, port } = new URL(url);
+  const parts = parseUrl(url);
+  if (parts === undefined) return undefined;
+  const { protocol, hostname, port } = parts;
   if (protocol !== "http:" && protocol !== "https:") return undefined;
   const isSecure = protocol === "https:";
   const usualPort = isSecure ? 443 : 80;
@@ -81,6 +82,12 @@ export function formatAddress(address: Address): string {
 
 export function formatUrl(address: Extract<Address, { kind: "tcp" }>): string {
   return `${address.isSecure ? "https" : "http"}://${formatAddress(address)}`;
+}
+
+/** Returns the origin as a browser writes it: in lower case and ASCII, without a default port. Undefined unless the URL is for HTTP. */
+export function originOf(url: string): string | undefined {
+  const { protocol, hostname, port } = parseUrl(url) ?? {};
+  return protocol === "http:" || protocol === "https:" ? `${protocol}//${hostname}${port && `:${port}`}` : undefined;
 }
 
 const bracketed = (host: string): string => (host.includes(":") ? `[${host}]` : host);

@@ -1,6 +1,7 @@
 import type { IncomingMessage, Server } from "node:http";
 import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
+import { TLSSocket } from "node:tls";
 import { type ServerOptions, WebSocketServer } from "ws";
 import type { Logger } from "../../platform/logging/log.ts";
 import { remoteOf } from "../../platform/network/address.ts";
@@ -8,6 +9,7 @@ import { type HttpAccess, refusedHost } from "./http-access.ts";
 import type { Exchange } from "./json/exchange.ts";
 import { isGatewayPath } from "./json/gateway-routes.ts";
 import { WebSocketExchange } from "./json/websocket-exchange.ts";
+import { isDialledOrigin } from "./origin-check.ts";
 
 export interface UpgradeOptions {
   readonly access: HttpAccess;
@@ -41,7 +43,10 @@ export function acceptWebSockets(http: Server, options: UpgradeOptions): void {
     if (busy.has(socket)) socket.destroy();
     else if (headers.upgrade?.toLowerCase() !== "websocket" || !isGatewayPath(url) || refusedHost(request, access)) {
       serveWithoutUpgrade(http, request, socket, head);
-    } else if (access.refusesOrigin(headers.origin, remoteOf(socket))) {
+    } else if (
+      !isDialledOrigin(headers.origin, headers.host, socket instanceof TLSSocket) &&
+      access.refusesOrigin(headers.origin, remoteOf(socket))
+    ) {
       socket.end(FORBIDDEN);
     } else {
       sockets ??= new WebSocketServer(settings);

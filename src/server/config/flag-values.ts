@@ -1,7 +1,7 @@
 /** Parses and checks the values of flags. */
 import { isIP } from "node:net";
-import { parseAddress } from "../../platform/network/address.ts";
-import { isUrl } from "../../platform/network/is-url.ts";
+import { originOf, parseAddress } from "../../platform/network/address.ts";
+import { parseUrl } from "../../platform/network/is-url.ts";
 import { type Flag, flagOf } from "./flags.ts";
 
 export interface PeerSpec {
@@ -119,16 +119,15 @@ export function parseUrls(flag: string, value: string): string[] {
   return [...new Set(list)];
 }
 
-/** Parses --cors. A browser leaves out the default port, so an origin may have none. */
+/** Parses --cors. Returns the origins as a browser writes them. */
 export function parseOrigins(value: string): readonly string[] {
   if (value === "*") return ["*"];
-  const list = value.split(",").map((origin) => origin.trim());
-  for (const origin of list) {
-    if (!isUrl(origin) || !/^https?:\/\/[^/]+$/i.test(origin)) {
-      throw new FlagValueError("cors", value, `"${origin}" is not an origin such as http://example.com:8080`);
-    }
-  }
-  return list.map((origin) => origin.replace(/^[^:]+/, (scheme) => scheme.toLowerCase()));
+  return value.split(",").map((item) => {
+    const text = item.trim();
+    const origin = /^https?:\/\/[^/]+$/i.test(text) ? originOf(text) : undefined;
+    if (origin !== undefined) return origin;
+    throw new FlagValueError("cors", value, `"${text}" is not an origin such as http://example.com:8080`);
+  });
 }
 
 function checkUrl(flag: string, text: string): void {
@@ -137,7 +136,7 @@ function checkUrl(flag: string, text: string): void {
   if (address === undefined) {
     const port = /:(\d+)$/.exec(text)?.[1];
     const why = Number(port) > 65_535 ? `${port} is no port number` : "not a URL such as http://127.0.0.1:2379";
-    throw new FlagValueError(flag, text, isUrl(text) ? "URL scheme must be http, https, unix, or unixs" : why);
+    throw new FlagValueError(flag, text, parseUrl(text) ? "URL scheme must be http, https, unix, or unixs" : why);
   }
   if (!/:\d+$/.test(text)) throw new ConfigError(`--${flag}: URL address does not have the form "host:port": ${text}`);
 }

@@ -1,4 +1,5 @@
 import { BlockList, isIP } from "node:net";
+import { parseAddress } from "../../platform/network/address.ts";
 
 const unusable = new BlockList();
 unusable.addSubnet("127.0.0.0", 8, "ipv4");
@@ -12,7 +13,9 @@ unusable.addAddress("::", "ipv6");
  */
 export function ownAddressOf(advertisedUrls: readonly string[], warnings: string[]): string | undefined {
   for (const url of advertisedUrls) {
-    const host = new URL(url).hostname.replace(/^\[|\]$/g, "");
+    const address = parseAddress(url);
+    if (address?.kind !== "tcp") continue;
+    const { host } = address;
     const version = isIP(host);
     if (version !== 0 && !unusable.check(host, version === 4 ? "ipv4" : "ipv6")) return host;
   }

@@ -1,7 +1,7 @@
 /** HTTP headers in which members identify themselves, and the checks for them. */
 import type { NodeId } from "../../../raft/types.ts";
 import { OLDEST_ETCD_VERSION } from "../../api/versions.ts";
-import { parseAddress } from "../../platform/network/address.ts";
+import { originOf, parseAddress } from "../../platform/network/address.ts";
 import { claimHeaders, isForeign, TIMELINE_MISMATCH } from "./timeline-claim.ts";
 import type { HttpHeaders, PeerIdentity, PeerResponse } from "./transport.ts";
 
@@ -30,10 +30,10 @@ export function requestHeaders(identity: PeerIdentity): Record<string, string> {
   };
 }
 
-/** Headers are ASCII. `origin` has the Punycode form of an international host name. */
+/** Headers are ASCII. An origin has the Punycode form of an international host name. */
 function inAscii(url: string): string {
   if (/^[\x21-\x7e]*$/.test(url)) return url;
-  return parseAddress(url)?.kind === "tcp" ? new URL(url).origin : encodeURI(url);
+  return originOf(url) ?? encodeURI(url);
 }
 
 export function header(headers: HttpHeaders, name: string): string | undefined {

@@ -4,6 +4,8 @@ import { formatAddress, isSamePlace, isSecureUrl, parseAddress } from "../../../
 test.each([
   ["http://127.0.0.1:2379", { kind: "tcp", isSecure: false, host: "127.0.0.1", port: 2379 }],
   ["HTTPS://a.example", { kind: "tcp", isSecure: true, host: "a.example", port: 443 }],
+  ["http://481516234299:2379", { kind: "tcp", isSecure: false, host: "481516234299", port: 2379 }],
+  ["https://ann:a@b@Etcd.1/path", { kind: "tcp", isSecure: true, host: "etcd.1", port: 443 }],
   ["http://[::1]:1", { kind: "tcp", isSecure: false, host: "::1", port: 1 }],
   ["unix:///run/a.sock", { kind: "unix", isSecure: false, path: "/run/a.sock" }],
   ["unixs:///run/a%20b%.sock", { kind: "unix", isSecure: true, path: "/run/a%20b%.sock" }],
@@ -15,13 +17,21 @@ test.each([
   expect(isSecureUrl(url)).toBe(address.isSecure);
 });
 
-test.each(["", "a:1", "http://", "ftp://a:1", "http://a:99999", "unix://", "unixes://a"])(
-  "%j has no address",
-  (url) => {
-    expect(parseAddress(url)).toBeUndefined();
-    expect(isSecureUrl(url)).toBe(false);
-  },
-);
+test.each([
+  "",
+  "a:1",
+  "http://",
+  "ftp://a:1",
+  "http://a:99999",
+  "unix://",
+  "unixes://a",
+  "http://10.0.0.256:1",
+  "http://etcd.1:99999",
+  "http://a b.1",
+])("%j has no address", (url) => {
+  expect(parseAddress(url)).toBeUndefined();
+  expect(isSecureUrl(url)).toBe(false);
+});
 
 test("schemes do not matter for the place", () => {
   expect(isSamePlace("http://a:1", "https://A:1")).toBe(true);

@@ -70,6 +70,7 @@ describe("the command line", () => {
     expect(config(["--host-whitelist=a.example, 10.0.0.7"]).allowedHosts).toEqual(["a.example", "10.0.0.7"]);
     const origins = ["http://a.example:8080", "https://b.example"];
     expect(config([`--cors=${origins.join()}`]).allowedOrigins).toEqual(origins);
+    expect(config(["--cors=HTTP://A.example:8080,https://b.example:443"]).allowedOrigins).toEqual(origins);
     for (const origin of ["", "a.example", "ftp://a:1", "http://a:1/page", "http://a:1,*", "http://a:x"]) {
       expect(refused([`--cors=${origin}`]).message).toContain("is not an origin such as http://example.com:8080");
     }
@@ -382,6 +383,12 @@ describe("validation", () => {
       listenPeerUrls: urls,
       initialCluster: [{ name: "default", urls }],
     });
+  });
+
+  test.each(["481516234299", "etcd.1"])("%s is a host name", (host) => {
+    const url = `http://${host}:2380`;
+    const flags = [`--initial-advertise-peer-urls=${url}`, `--initial-cluster=default=${url}`];
+    expect(config([...flags, "--feature-gates=SetMemberLocalAddr=true"]).advertisePeerUrls).toEqual([url]);
   });
 
   test("a listen URL has an IP address and a port", () => {

@@ -92,6 +92,7 @@ test.each([
   ["m1=", 2, 'invalid host "" of m1'],
   ["m1=https://db1:2380", 2, "without a scheme"],
   ["m1=10.0.0.256", 2, "invalid host"],
+  ["m1=2379", 2, "invalid host"],
   ["m1=db-*.svc", 2, "invalid host"],
   ["m1=0.0.0.0", 2, "at which others reach"],
   ["m1=db1:65535", 2, "from 1 to 65534"],

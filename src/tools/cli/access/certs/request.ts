@@ -1,5 +1,6 @@
 /** Checks the command line of `quorate certs`. */
 import { isIP } from "node:net";
+import { parseUrl } from "../../../../platform/network/is-url.ts";
 import type { ParsedWords } from "../../flags.ts";
 import { parseRoles, type Role } from "./roles.ts";
 
@@ -7,8 +8,7 @@ export const AUTHORITY_DAYS = 3_650;
 const CLIENT_PORT = 2379;
 /** A name becomes a folder and a common name, which has at most 64 characters. */
 const NAME = /^[\p{L}\d_][\p{L}\d_.@:+-]{0,63}$/u;
-/** A last label of digits is a mistyped IP address. */
-const HOST_NAME = /^(?=.{1,253}$)(\*\.)?(\w[\w-]{0,62}\.)*(?!\d+$)\w[\w-]{0,62}$/;
+const HOST_NAME = /^(?=.{1,253}$)(\*\.)?(\w[\w-]{0,62}\.)*\w[\w-]{0,62}$/;
 
 /** Where clients reach a member. Its peers use the next port. */
 export interface Place {
@@ -97,7 +97,9 @@ function parseHost(text: string, name: string): string {
   if (host === "0.0.0.0" || host === "::") {
     throw new Error(`invalid host "${text}" of ${name}: give the address at which others reach this member`);
   }
-  if (HOST_NAME.test(host) || (isIP(host) !== 0 && !host.includes("%"))) return host;
+  // A URL cannot have a mistyped IP address, and reads a small number as an address.
+  const isName = HOST_NAME.test(host) && parseUrl(`https://${host}`)?.hostname === host.toLowerCase();
+  if (isName || (isIP(host) !== 0 && !host.includes("%"))) return host;
   throw new Error(
     `invalid host "${text}" of ${name}: give an IP address, a DNS name in ASCII or *.DOMAIN, without a scheme. ` +
       "Only the first host may have a port",
