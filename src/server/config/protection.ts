@@ -22,6 +22,7 @@ import { isRunByBitnami } from "./root-password.ts";
 import { EMPTY, type Ignored, labelOf, type Settings } from "./settings.ts";
 import { type Environment, variableOf } from "./sources.ts";
 import { TLS_FLAGS } from "./tls.ts";
+import { unexpandedPaths } from "./unexpanded-paths.ts";
 
 const LACKS = ["existing data", "a volume", "a password"] as const;
 type Subject = "the data" | "the members" | "the backup";
@@ -80,6 +81,7 @@ export function protectionGaps(source: ProtectionSource, openContainer = thisCon
     ...unusedData.map((reason) => ({ reason, newClusterLacks: "existing data" as const })),
     ...unusedVolume.map((reason) => ({ reason, newClusterLacks: "a volume" as const })),
     ...[...unused, ...emptyEssentials(source)].flatMap((setting) => essentialGap(source, setting) ?? []),
+    ...unexpandedGaps(source),
     ...unused.flatMap((setting) => ignoredGap(source, setting) ?? []),
     ...reasons.map((reason) => ({ reason })),
     ...[loginGap(source) ?? []].flat(),
@@ -285,6 +287,15 @@ interface Essential {
   readonly needsValue?: boolean;
 }
 
+/** What the user gets by removing an empty setting. */
+const DEFAULTS: Readonly<Record<Subject, string>> = {
+  "the data": "the member uses its default directory",
+  "the members": "a new member bootstraps a cluster of one",
+  "the backup": "the member writes no archive",
+};
+/** A member may have run in another directory for long, and a correction alone would take its data away. */
+const MOVE = ". If the member has data, move that to the place which the setting names";
+
 const FINDS_MEMBERS = ["initial-cluster", "join", "discovery-srv", "discovery-endpoints"];
 const ESSENTIALS: readonly Essential[] = [
   { flag: "data-dir", subject: "the data", otherNames: ["data-directory", "data-path"], needsValue: true },
@@ -319,23 +330,42 @@ function essentialGap(source: ProtectionSource, setting: Ignored): ProtectionGap
   const meant = ESSENTIALS.find(({ flag, otherNames = [] }) => [flag, ...otherNames].some(resembles));
   if (meant === undefined || isHarmless(source, setting, meant)) return undefined;
   const { flag, subject } = meant;
-  // A member may have run in the default directory for long, and a correction alone would take its data away.
-  const move = subject === "the data" ? ". If the member has data, move that to the place which the setting names" : "";
-  return { reason: `${notInEffect(setting, flag)}${move}`, subject };
+  const without = setting.value === "" ? `. Without it, ${DEFAULTS[subject]}` : "";
+  return { reason: `${notInEffect(setting, flag)}${without}${subject === "the data" ? MOVE : ""}`, subject };
 }
 
-function isHarmless({ flags, given, env }: ProtectionSource, setting: Ignored, meant: Essential): boolean {
+function unexpandedGaps({ flags, given }: ProtectionSource): ProtectionGap[] {
+  // The image has made a relative path absolute in `flags`.
+  const dataDir = given.get("data-dir")?.value || flags.text("data-dir") || `${flags.text("name")}.etcd`;
+  const reasons = unexpandedPaths({ dataDir, walDir: flags.text("wal-dir") });
+  return reasons.map((reason) => ({ reason: `${reason}${MOVE}`, subject: "the data" }));
+}
+
+function isHarmless(source: ProtectionSource, setting: Ignored, meant: Essential): boolean {
+  const { flags, given, env } = source;
   const { flag, alternatives = [], needsValue } = meant;
   if (isLeftToScripts(env, setting, flag)) return true;
   const isSet = [flag, ...alternatives].some((name) => given.get(name)?.value);
-  if (setting.value === "") return isSet || !needsValue || isAsInSample(flags, setting, meant);
+  if (setting.value === "")
+    return isSet || !needsValue || isAsInSample(source, setting) || isForLocalMember(flags, setting, meant);
   if (setting.value === flags.text(flag) || (flagOf(flag).kind === "bool" && !asks(setting.value))) return true;
   // Images and units set variables as defaults. But a flag, or a variable of Bitnami's image, was meant to win.
   return isSet && !setting.label.startsWith("--") && !isOfBitnami(setting);
 }
 
-/** etcd's sample file has empty keys for the data and the members. It describes one member that no other machine can reach. */
-function isAsInSample(flags: FlagReader, setting: Ignored, { subject }: Essential): boolean {
+/** etcd's sample file leaves these keys empty together. A template that lacks an input leaves a single key empty. */
+const EMPTY_IN_SAMPLE = [
+  ["initial-cluster", "discovery-srv"],
+  ["data-dir", "wal-dir", "discovery-srv"],
+];
+
+function isAsInSample({ ignored }: ProtectionSource, setting: Ignored): boolean {
+  const isEmpty = (key: string): boolean => ignored.some(({ path, why }) => why === EMPTY && path.join() === key);
+  return EMPTY_IN_SAMPLE.some((keys) => keys.includes(setting.path.join()) && keys.every(isEmpty));
+}
+
+/** No other machine can reach a member with the default peer URL, so it is meant to be alone. */
+function isForLocalMember(flags: FlagReader, setting: Ignored, { subject }: Essential): boolean {
   const peerUrls = "initial-advertise-peer-urls";
   if (flags.text(peerUrls) !== flagOf(peerUrls).fallback) return false;
   return subject === "the members" || (subject === "the data" && !/^(--|ETCD_)/.test(setting.label));

@@ -136,6 +136,15 @@ test.each<[string, string, string, string?]>([
   ["data", "ETCD_DATA_DIR is ignored, because --config-file", "ETCD_DATA_DIR=/d", "name: a"],
   ["data", "--data-dir is ignored, because --config-file", "--data-dir=/d", "data-dir: /e"],
   ["data", "ETCD_CFG_DATA_DIR is ignored", "ETCD_CFG_DATA_DIR=/d ETCD_DATA_DIR=/e"],
+  ["data", "data-dir in f is ignored, because it is empty", "", `${PEER}data-dir:\nwal-dir:`],
+  ["data", "--data-dir has ~/quorate, but", "", "data-dir: ~/quorate"],
+  ["data", "--data-dir has ~ann/quorate, but", "--data-dir=~ann/quorate"],
+  ["data", "--data-dir has /app/~/quorate, but", "--data-dir=/app/~/quorate"],
+  ["data", "--data-dir has $HOME/quorate, but", "ETCD_DATA_DIR=$HOME/quorate"],
+  ["data", "--data-dir has $HOSTNAME.etcd, but", "", "name: $HOSTNAME"],
+  ["data", "--wal-dir has /log/$(POD_NAME), but", "--wal-dir=/log/$(POD_NAME)"],
+  ["members", "join in f is ignored, because it is empty", "", `${PEER}${SAMPLE}join:`],
+  ["members", "discovery-srv in f is ignored, because it is empty", "", `${PEER}discovery-srv:`],
   ["members", "initial_cluster in f", "", "initial_cluster: a=http://a:1"],
   ["members", "a of intial-cluster in f", "", "intial-cluster: {a: 'http://a:1'}"],
   ["members", "ETCD_JOIN_URLS", "ETCD_JOIN_URLS=http://a:1"],
@@ -165,6 +174,10 @@ test.each<[string, string, string, string?]>([
 
 test.each<[string, string?]>([
   ["", SAMPLE],
+  ["", `${PEER}${SAMPLE}`],
+  ["", `${PEER}data-dir: /d\nwal-dir:\ndiscovery-srv:\ninitial-cluster:`],
+  ["--data-dir=C:\\Users\\RUNNER~1\\data --wal-dir=\\\\host\\c$\\log"],
+  ["--data-dir=/srv/~ann/data~"],
   ["", `${PEER}${SAMPLE}data-dir: /d\ninitial-cluster: default=http://10.0.0.1:2380`],
   ["ETCD_INITIAL_CLUSTER= ETCD_WAL_DIR= ETCD_INITIAL_CLUSTER_STATE="],
   [`${PEER_FLAG} --initial-cluster= --discovery-srv=example.test`],
@@ -178,6 +191,12 @@ test.each<[string, string?]>([
   ["", "initial_cluster_state: new\narchive_restore: false"],
 ])("the data, the members and the archive are as meant: %s %j", (line, file) => {
   expect(gapsOf(line, file)).toEqual([]);
+});
+
+test("the refusal of an empty list of members says how to get a cluster of one", () => {
+  expect(() => refuseUnprotectedBootstrap(gapsOf("", `${PEER}initial-cluster:`))).toThrow(
+    "remove the setting. Without it, a new member bootstraps a cluster of one",
+  );
 });
 
 test("only a duration of etcd may lack its unit in the file", () => {

@@ -257,6 +257,20 @@ describe("quorate restore", () => {
     expect(await left()).toEqual(["copy"]);
   });
 
+  test.each(["utf8", "utf16le"] as const)("--config-file may have a byte order mark, in %s", async (encoding) => {
+    const path = join(root, "a.yaml");
+    await writeFile(path, `\ufeffdata-dir: ${join(root, "a")}\r\n`, encoding);
+    const { code, err } = await typed(["restore", file, "--config-file", path, KEEP]);
+    expect(code, err).toBe(0);
+    expect(await left()).toEqual(["a", "a.yaml"]);
+  });
+
+  test("creates no directory whose name the shell was meant to expand", async () => {
+    const { code, err } = await typed(restore(join(root, "$HOME"), file, KEEP));
+    expect([code, err]).toEqual([1, expect.stringContaining("does not expand")]);
+    expect(await left()).toEqual([]);
+  });
+
   test("--config-file must exist, and name the members", async () => {
     const path = join(root, "a.yaml");
     const error = async (named = path) => (await typed(["restore", file, `--config-file=${named}`])).err;

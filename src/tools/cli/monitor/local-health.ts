@@ -9,6 +9,7 @@ import { text } from "node:stream/consumers";
 import { type Address, parseAddress } from "../../../platform/network/address.ts";
 import { ONLY_IF_READY } from "../../../platform/network/listener.ts";
 import { commandLineOf } from "../../../platform/process/process-name.ts";
+import { decodeText } from "../../../platform/text-encoding.ts";
 import { withSecurityLevel } from "../../../platform/tls/tls-context.ts";
 import { type Config, parseConfig } from "../../../server/config/config.ts";
 import type { Run } from "../command.ts";
@@ -38,7 +39,7 @@ function settingsOfMember(pids: readonly string[]): Config {
         variables.map((pair) => [pair.split("=", 1)[0], pair.slice(pair.indexOf("=") + 1)]),
       );
       process.chdir(`/proc/${pid}/cwd`);
-      const parsed = parseConfig(words.slice(program + 1), env, (path) => readFileSync(path, "utf8"));
+      const parsed = parseConfig(words.slice(program + 1), env, (path) => decodeText(readFileSync(path)));
       if (parsed.kind === "run") return parsed.config;
     } catch {
       // The process has ended, belongs to another user, or is a subcommand.

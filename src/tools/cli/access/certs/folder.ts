@@ -3,6 +3,7 @@ import * as fs from "node:fs";
 import { dirname, join } from "node:path";
 import { codeOf } from "../../../../../storage/is-error.ts";
 import { giveDirectory, giveFile, otherOwner } from "../../../../platform/process/file-owner.ts";
+import { decodeLoosely } from "../../../../platform/text-encoding.ts";
 import { messageOf } from "../../failure.ts";
 
 export const SECRET = 0o600;
@@ -33,7 +34,7 @@ export class Folder {
   }
 
   text(file: string): string {
-    return fs.readFileSync(this.path(file), "utf8");
+    return decodeLoosely(fs.readFileSync(this.path(file)));
   }
 
   /** Returns the first certificate of a bundle. */

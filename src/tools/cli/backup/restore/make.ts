@@ -5,11 +5,13 @@ import { resolve } from "node:path";
 import { createProgress } from "../../../../platform/logging/progress.ts";
 import type { AskOnce } from "../../../../platform/loss.ts";
 import { createNodeEnv } from "../../../../platform/node-env.ts";
+import { decodeText } from "../../../../platform/text-encoding.ts";
 import { ThreadedArchive } from "../../../../server/archive/thread/threaded-archive.ts";
 import { isArchiveUrl, isSameArchive, parseArchiveUrl } from "../../../../server/config/archive.ts";
 import { type Config, checkInitialCluster, parseConfig } from "../../../../server/config/config.ts";
 import { ConfigError } from "../../../../server/config/flag-values.ts";
 import { readEnvironment } from "../../../../server/config/sources.ts";
+import { unexpandedPaths } from "../../../../server/config/unexpanded-paths.ts";
 import { MARKS, setMark } from "../../../../server/datadir/files/markers.ts";
 import { createForOwner } from "../../../../server/datadir/files/run-by-root.ts";
 import { type DataDirs, hasStore } from "../../../../server/datadir/files/state-files.ts";
@@ -62,6 +64,8 @@ export function makerCommand(noSource: string, make: Make, keepsRevision = false
     try {
       const line = argumentsOf(invocation, noSource, invocation.program === "quorate" && !keepsRevision);
       const replacesData = await isRestoreInPlace(line, invocation);
+      const [unexpanded] = replacesData ? [] : unexpandedPaths(line.config);
+      if (unexpanded !== undefined) throw new ConfigError(unexpanded);
       // Members that are listed together need the same revision, which only the operator can choose for all of them.
       const isDefault = line.bumpRevision === "auto" && line.config.initialCluster.length === 1;
       const hasChosen = line.flags.isGiven("bump-revision") && !isDefault;
@@ -207,7 +211,7 @@ function memberSettings(
   // As with a file, the flags of this command override the variables afterwards.
   const words = hasOnlyVariables ? [] : [...memberWords, ...(path === undefined ? shared : [`--config-file=${path}`])];
   const env = path === undefined ? process.env : given.has("data-dir") ? {} : imageEnvironment();
-  const parsed = parseConfig(words, env, (file) => readFileSync(file, "utf8"));
+  const parsed = parseConfig(words, env, (file) => decodeText(readFileSync(file)));
   if (path === "" || parsed.kind !== "run") throw new Error("flag needs an argument: --config-file");
   const { config } = parsed;
   // Each member would otherwise become a cluster of its own.
