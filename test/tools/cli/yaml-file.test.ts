@@ -1,7 +1,7 @@
 import { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { expect, test } from "vitest";
-import { parse } from "yaml";
+import { parse, stringify } from "yaml";
 import { YAML_LIMITS } from "../../../src/tools/cli/key-files/file-content.ts";
 import { readImportFile } from "../../../src/tools/cli/key-files/import-file.ts";
 import { yamlExport } from "../../../src/tools/cli/key-files/yaml-export.ts";
@@ -124,12 +124,64 @@ test.each([
   ['port: "8080" #1\n', "8080"],
   ["port: 8080\n---\n", "8080"],
   ["---\nport: 8080\n...\n--- # the end\n", "8080"],
-  ["port: &unused 8080\n", "8080"],
+  ["port: 8080  #default\n", "8080"],
+  ["port: 8080\t#default\n", "8080"],
+  ["port: 8080 #\n", "8080"],
+  ["port: # the usual one\n  8080\n", "8080"],
   ["port:\n  8080\n", "8080"],
   ["port: >-\n  80\n  80\n", "80 80"],
   ["port: '80\n\n  80'\n", "80\n80"],
 ])("accepts %j", (content, value) => {
   expect(read(content)).toEqual([["port", value]]);
+});
+
+const JVM = "-Xms512m -Xmx2g -XX:+UseG1GC -XX:MaxGCPauseMillis=200 -Dfile.encoding=UTF-8 -Duser.timezone=UTC";
+const NOTICE = "Note: we are doing some maintenance on Sunday morning, and the shop may be";
+const URL = `https://example.com/${"a".repeat(60)}`;
+
+test.each([
+  [`jvm: ${JVM}\n  -Dlog.level=info\n`, `${JVM} -Dlog.level=info`],
+  [`jvm: ${JVM}\n  - and more\n`, `${JVM} - and more`],
+  [`notice: '${NOTICE}\n  slow.\n\n  Sorry.'\n`, `${NOTICE} slow.\nSorry.`],
+  [`notice: "${NOTICE}\n  slow.\\t"\n`, `${NOTICE} slow.\t`],
+  [`mirrors: ${URL}\n  ${URL}\n`, `${URL} ${URL}`],
+])("reads %j, as PyYAML and libyaml wrap it", (content, value) => {
+  expect(read(content)[0]?.[1]).toBe(value);
+});
+
+test("reads texts that are wrapped before the word that does not fit", () => {
+  for (let length = 1; length < 120; length++) {
+    const map = { ["k".repeat(length)]: `${JVM} ${JVM}`, notice: `${"n".repeat(length)} ${NOTICE} ${NOTICE}` };
+    expect(read(stringify(map, { blockQuote: false }))).toEqual(Object.entries(map));
+  }
+});
+
+test.each([
+  ["a private key", `-----BEGIN OPENSSH PRIVATE KEY-----\n  ${"A".repeat(70)}\n  -----END OPENSSH PRIVATE KEY-----`],
+  ["base64", `\n  ${"A".repeat(76)}\n  ${"A".repeat(76)}`],
+  ["addresses", `\n  ${URL.slice(0, 50)}\n  ${URL.slice(0, 50)}`],
+  ["items below a long value", `${URL}\n  - ${URL}`],
+  ["public keys", `\n  ssh-ed25519 ${"A".repeat(68)} ann@host\n  ssh-ed25519 ${"A".repeat(68)} bob@host`],
+  ["a key below a long value", `${JVM}\n db/port:5432`],
+  ["a short line below a wrapped one", `${JVM}\n  one\n  two`],
+])("does not join the typed lines of %s", (_, value) => {
+  expect(() => read(`key: ${value}\n`)).toThrow("a value that continues in the next line");
+});
+
+test("a text that begins with a sign of YAML is stored as it was typed, or is refused", () => {
+  const signs = [..."&*!|>%@`#-?:,[]{}<=~"];
+  const texts = signs.flatMap((sign) =>
+    ["", "x", "2", ...signs].flatMap((second) => ["", " y"].map((rest) => sign + second + rest)),
+  );
+  const misread = texts.filter((typed) => {
+    try {
+      return read(`key: ${typed}\n`)[0]?.[1] !== typed;
+    } catch (error) {
+      expect(String(error), typed).toMatch(/line 1/i);
+      return false;
+    }
+  });
+  expect(misread).toEqual([]);
 });
 
 test("the dump of no keys is accepted, however an editor saves it", async () => {
@@ -167,7 +219,10 @@ test.each(
     ['cert: "BEGIN\\\\\n  END"\n', "Line 1 has a value that continues"],
     ["cert: 'BEGIN\\\n  END'\n", "Line 1 has a value that continues"],
     ["a: 1\ntitle: Issue #42\n", "Line 2 has a # that may belong to the value."],
-    ["dial: 1 #\nb: 2\n", "Line 1 has a # that may belong"],
+    ["topic: #general\n  news\n", "Line 1 has a # that may belong"],
+    ["a: 1\nfooter: &copy; 2027 Shop\n", "Line 2 has an anchor (&) that no alias uses."],
+    ["a: &x 1\nb: &x 2\nc: *x\n", "Line 1 has an anchor"],
+    ["a: 1\n&b c: 2\n", "Line 2 has an anchor"],
     ["a: &x 1\n<<: *x\n", "Line 2 has <<, which merges maps"],
     ["<<: {a: 1}\n", "Line 1 has <<"],
     ["a: 1\n---\n---\nb: 2\n---\n", "Line 3 begins a second document."],

@@ -27,14 +27,15 @@ import {
   YAML_LIMITS,
 } from "./file-content.ts";
 import { tokensInParts } from "./yaml-parts.ts";
+import { losesLineBreak } from "./yaml-wrapping.ts";
 
 const BINARY = "tag:yaml.org,2002:binary";
 const TEXT = "tag:yaml.org,2002:str";
-/** Matches at the end of a value. A clear comment has a space and a word after its #. */
-const UNCLEAR_COMMENT = /[ \t]+#(?!#*[ \t]+\S)/y;
+const UNCLEAR_COMMENT = / #+[^\s#]/y;
 
 const EXAMPLE = 'Write a line such as "color: blue" for each key.';
 const QUOTES = "If the value is text, put it in single quotes.";
+const UNCLEAR = "a # that may belong to the value. Put the value in quotes, or put a space between # and a comment.";
 const SPLIT = "Use a file for each of several prefixes.";
 const ADVICE: Partial<Record<YAMLError["code"], string>> = {
   BAD_DQ_ESCAPE: "Write \\\\ for a backslash, or use single quotes.",
@@ -67,6 +68,7 @@ export function readYamlFile(source: string, prefix: string, onProgress?: OnProg
     nestedError: (line) => new Error(`Line ${line} has a nested map or list. ${QUOTES}`),
   });
   for (const map of mapsIn(tokens, text, lines)) reader.read(map);
+  reader.refuseUnusedAnchors();
   return { entries, incomplete: undefined, lacksValues: false };
 }
 
@@ -145,6 +147,20 @@ const isMissing = (node: ParsedNode): boolean =>
 const isPlain = (node: ParsedNode, word: string): boolean =>
   isScalar(node) && node.type === Scalar.PLAIN && node.source === word;
 
+interface Anchor {
+  readonly bytes: string;
+  readonly line: number;
+  isUsed: boolean;
+}
+
+/** An anchor without an alias has no purpose, so it is probably the first word of a text, as in "&copy; 2027". */
+function refuseUnused(anchor: Anchor | undefined): void {
+  if (anchor?.isUsed !== false) return;
+  throw new Error(
+    `Line ${anchor.line} has an anchor (&) that no alias uses. Remove it, or put a text that begins with & in single quotes.`,
+  );
+}
+
 class MapReader {
   readonly entries: Entry[] = [];
   /** The size of the keys, values and anchors. */
@@ -153,7 +169,7 @@ class MapReader {
   readonly #text: string;
   readonly #lines: LineCounter;
   readonly #prefix: string;
-  readonly #anchors = new Map<string, string>();
+  readonly #anchors = new Map<string, Anchor>();
   #aliasedBytes = 0;
 
   constructor(text: string, lines: LineCounter, prefix: string) {
@@ -181,10 +197,16 @@ class MapReader {
           `The key "${visible(name)}" in line ${line} has no value. Write "" for an empty value, and put a value that begins with # or & in quotes.`,
         );
       }
+      // If the value is in a later line, a # after the colon may have been meant as its start.
+      if (hasUnclearComment(this.#text, keyNode.range[1] + 1)) throw new Error(`Line ${line} has ${UNCLEAR}`);
       const value = btoa(this.#bytesOf(valueNode, name));
       this.entries.push({ key, value, line, wasLeased: false, origin: undefined });
       this.stringBytes += key.length + value.length;
     }
+  }
+
+  refuseUnusedAnchors(): void {
+    for (const anchor of this.#anchors.values()) refuseUnused(anchor);
   }
 
   #lineOf({ range }: ParsedNode): number {
@@ -194,10 +216,11 @@ class MapReader {
   #bytesOf(node: ParsedNode, key: string): string {
     const wrong = (what: string): Error => new Error(`Line ${this.#lineOf(node)} has ${what}`);
     if (isAlias(node)) {
-      const bytes = this.#anchors.get(node.source);
-      if (bytes === undefined) throw wrong(`an alias (*), but no such anchor comes before it. ${QUOTES}`);
-      this.#aliasedBytes += bytes.length;
-      if (this.#aliasedBytes <= YAML_LIMITS.characters) return bytes;
+      const anchor = this.#anchors.get(node.source);
+      if (anchor === undefined) throw wrong(`an alias (*), but no such anchor comes before it. ${QUOTES}`);
+      anchor.isUsed = true;
+      this.#aliasedBytes += anchor.bytes.length;
+      if (this.#aliasedBytes <= YAML_LIMITS.characters) return anchor.bytes;
       throw wrong(`an alias too many: all aliases may stand for ${sizeText(YAML_LIMITS.characters)}. ${SPLIT}`);
     }
     if (isMap(node)) {
@@ -209,7 +232,8 @@ class MapReader {
     const bytes = scalarBytes(node, wrong);
     refuseAmbiguous(node, this.#text, wrong);
     if (node.anchor !== undefined) {
-      this.#anchors.set(node.anchor, bytes);
+      refuseUnused(this.#anchors.get(node.anchor));
+      this.#anchors.set(node.anchor, { bytes, line: this.#lineOf(node), isUsed: false });
       this.stringBytes += bytes.length;
     }
     return bytes;
@@ -220,22 +244,18 @@ class MapReader {
 function refuseAmbiguous({ type, tag, range }: Scalar.Parsed, text: string, wrong: (what: string) => Error): void {
   if (tag === BINARY || type === Scalar.BLOCK_LITERAL || type === Scalar.BLOCK_FOLDED) return;
   const [start, end] = range;
-  const lines = text.slice(start, end).split("\n");
-  if (type === Scalar.PLAIN ? lines.length > 1 : joinsLines(lines, type === Scalar.QUOTE_DOUBLE)) {
+  if (losesLineBreak(text, start, end)) {
     throw wrong(
       "a value that continues in the next line. Begin each key at the start of its line. For a value of several lines, write | after the colon, and indent the lines below it.",
     );
   }
-  if (type !== Scalar.PLAIN) return;
-  UNCLEAR_COMMENT.lastIndex = end;
-  if (UNCLEAR_COMMENT.test(text))
-    throw wrong("a # that may belong to the value. Put the value in quotes, or put a space between # and a comment.");
+  if (type === Scalar.PLAIN && hasUnclearComment(text, end)) throw wrong(UNCLEAR);
 }
 
-/** In quotes, a line break becomes a space, unless it has an escape or is next to an empty line. */
-function joinsLines(lines: readonly string[], hasEscapes: boolean): boolean {
-  const isEscaped = (line: string): boolean => hasEscapes && line.replaceAll("\\\\", "").endsWith("\\");
-  return lines.some((line, at) => line.trim() !== "" && (lines[at + 1] ?? "").trim() !== "" && !isEscaped(line));
+/** Whether a # follows that is spaced like a word of a text. A clear comment has more space before its #, or no word right after it. */
+function hasUnclearComment(text: string, offset: number): boolean {
+  UNCLEAR_COMMENT.lastIndex = offset;
+  return UNCLEAR_COMMENT.test(text);
 }
 
 function scalarBytes({ tag = TEXT, type, source }: Scalar.Parsed, wrong: (what: string) => Error): string {
