@@ -1,3 +1,4 @@
+import { prefixFault } from "../api/prefix-rule.ts";
 import { afterPrefix, type Key, type KeyRange, OPEN, type WireRange, wireKey, wireRange } from "./key-range.ts";
 import { checkOptions, type OptionNames } from "./known-options.ts";
 
@@ -21,13 +22,7 @@ export class KeyPrefix {
     if (typeof prefix !== "string" && !ArrayBuffer.isView(prefix)) {
       throw new TypeError(`the prefix of a namespace must be a string or a Uint8Array, not ${typeof prefix}`);
     }
-    if (typeof prefix === "string" && /[\p{L}\p{N}]$/u.test(prefix)) {
-      const [own, other, better] = [prefix, `${prefix}2`, `${prefix}/`].map((each) => JSON.stringify(each));
-      throw new TypeError(
-        `the namespace ${own} would also contain the keys of ${other}. For new keys, write ${better}. ` +
-          `For existing keys, write Buffer.from(${own}).`,
-      );
-    }
+    checkPrefix(prefix, "The namespace");
     return new KeyPrefix(this.key(prefix));
   }
 
@@ -46,7 +41,7 @@ export class KeyPrefix {
     return { key, rangeEnd: rangeEnd === OPEN ? this.#end : this.#wire + rangeEnd };
   }
 
-  /** Like `range`, but throws a TypeError if an empty variable may have widened a deletion or a permission. */
+  /** Like `range`, but throws a TypeError if an empty variable or a missing separator may have widened a deletion or a permission. */
   namedRange(range: Key | KeyRange, verb: "delete" | "grant"): WireRange {
     if (typeof range === "string" || ArrayBuffer.isView(range)) return this.range(range);
     checkForm(range);
@@ -54,7 +49,9 @@ export class KeyPrefix {
       new TypeError(`${fault}. To ${verb} all keys, write { from: "" }.${advice}`);
     const isWholeCluster = this.#wire === "";
     if (range.prefix !== undefined) {
-      if (isWholeCluster && wireKey(range.prefix) === "") throw refusal("the prefix is empty");
+      // In a namespace, the empty prefix stands for the namespace's own, which has been checked.
+      if (wireKey(range.prefix) !== "") checkPrefix(range.prefix);
+      else if (isWholeCluster) throw refusal("the prefix is empty");
       return this.range(range);
     }
     if (range.from === undefined) throw refusal("a range of keys needs { prefix } or { from }");
@@ -84,6 +81,13 @@ export class KeyPrefix {
     if (endsInside && this.strip(rangeEnd) === OPEN) return { key: "", rangeEnd: "" };
     return { key: this.strip(first), rangeEnd: endsInside ? this.strip(rangeEnd) : OPEN };
   }
+}
+
+/** Bytes have no separator, so they are the explicit form for any prefix. */
+function checkPrefix(prefix: Key, name?: string): void {
+  const fault = typeof prefix === "string" ? prefixFault(prefix, name) : undefined;
+  if (fault !== undefined)
+    throw new TypeError(`${fault} If you mean this prefix, write Buffer.from(${JSON.stringify(prefix)}).`);
 }
 
 function checkForm(range: KeyRange): void {

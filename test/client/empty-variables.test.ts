@@ -36,11 +36,22 @@ test.each([
 ] as KeyRange[])("the range %o deletes and grants nothing", async (range) => {
   const advice = 'To delete all keys, write { from: "" }';
   await expectRefusal(db.delete(range), advice);
-  await expectRefusal(db.namespace("").delete(range), advice);
+  await expectRefusal(db.namespace(Buffer.from("")).delete(range), advice);
   await expectRefusal(db.transaction().do(put("new", "1"), remove(range)).commit(), advice);
   await expectRefusal(db.access.allow("none", { level: "read", range }), 'To grant all keys, write { from: "" }');
   expect(await keys()).toEqual(KEYS);
   expect(await db.access.permissionsOf("none")).toEqual([]);
+});
+
+test("a prefix without a separator deletes and grants only as bytes", async () => {
+  const [range, advice] = [{ prefix: "a" }, 'write Buffer.from("a")'];
+  await expectRefusal(db.delete(range), advice);
+  await expectRefusal(db.namespace("b/").delete(range), advice);
+  await expectRefusal(db.transaction().do(remove(range)).commit(), advice);
+  await expectRefusal(db.access.allow("none", { level: "read", range }), advice);
+  expect(await db.count(range)).toBe(2);
+  await db.delete({ prefix: Buffer.from("a") });
+  expect(await keys()).toEqual(["b/1"]);
 });
 
 test("a read takes an undefined end as no end", async () => {

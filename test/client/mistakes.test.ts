@@ -99,10 +99,12 @@ test("an async callback that throws causes a warning, and the copy goes on", asy
   await eventually(() => copy.get("a")?.value).toBe("2");
 });
 
-test("a namespace without a separator is refused", () => {
-  for (const prefix of ["", "shop/", "shop:", Buffer.from("shop")]) db.namespace(prefix);
+test("a namespace that is empty or has no separator is refused", () => {
+  for (const prefix of ["shop/", "shop:", Buffer.from("shop"), Buffer.from("")]) db.namespace(prefix);
   expect(warnings()).toEqual([]);
-  expect(() => db.namespace("shop")).toThrow('"shop" would also contain the keys of "shop2"');
+  expect(() => db.namespace("shop")).toThrow('"shop" also matches the keys of "shop2"');
+  for (const prefix of ["", "v1", "café", "cafe\u0301"])
+    expect(() => db.namespace(prefix)).toThrow(`write Buffer.from("${prefix}")`);
 });
 
 test("a key that blocks a lock or poses as a leader is named", async () => {

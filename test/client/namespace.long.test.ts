@@ -71,7 +71,7 @@ describeClients("namespaces", (test) => {
     await numbers.put("k", 1);
     expect(await numbers.put("k", 2, { withPrevious: true })).toMatchObject({ previous: { key: "k", value: 1 } });
     expect(await whole.get("outer/ä/b/k")).toMatchObject({ value: "2" });
-    expect(await db.namespace("").namespace("ä/b/").get("k")).toMatchObject({ key: "k", value: "2" });
+    expect(await db.namespace(Buffer.from("")).namespace("ä/b/").get("k")).toMatchObject({ key: "k", value: "2" });
     const names = [];
     for await (const name of numbers.names({ prefix: "" })) names.push(name);
     expect(names).toEqual(["k"]);
@@ -151,10 +151,10 @@ describeClients("namespaces", (test) => {
     expect(await whole.permissionsOf("r")).toEqual([{ level: "write", range: { prefix: "m/" } }]);
     await inner.forbid("r", { prefix: "" });
     const outside = ["a", { from: "a", to: "m/" }, { from: "m0" }];
-    for (const range of [...outside, { from: "b", to: "m/c" }, "m/d", { prefix: "m/e" }, { from: "m/f", to: "z" }]) {
+    for (const range of [...outside, { from: "b", to: "m/c" }, "m/d", { prefix: "m/e/" }, { from: "m/f", to: "z" }]) {
       await whole.allow("r", { level: "read", range });
     }
     const ranges = (await inner.permissionsOf("r")).map(({ range }) => range);
-    expect(ranges).toEqual([{ from: "", to: "c" }, "d", { prefix: "e" }, { from: "f" }]);
+    expect(ranges).toEqual([{ from: "", to: "c" }, "d", { prefix: "e/" }, { from: "f" }]);
   });
 });

@@ -294,6 +294,13 @@ exit 1`);
     const { stdout, stderr } = await type("apply", "log/", await fileOf("pw: new-secret"), "--yes");
     expect(stdout).toContain("log/pw (changed)\n");
     expect(stdout + stderr).not.toContain("secret");
+    const drift = async (content: string) => ["apply", "log/", await fileOf(content), "--dry-run", "--exit-code"];
+    expect(await type(...(await drift("pw: secret")))).toMatchObject({
+      code: 1,
+      stdout: expect.stringMatching(/^log\/pw \(changed\)\n0 keys to add/),
+    });
+    expect((await type(...(await drift('{"pw": secret}')))).stderr).toMatch(/other text.*\n.*leave out --exit-code/);
+    expect((await atTerminal(...(await drift("pw: third")))).stdout).toContain("+ third");
     expect((await atTerminal("apply", "log/", await fileOf("pw: third"), "--yes")).stdout).toContain("+ third");
   });
 
@@ -334,7 +341,7 @@ exit 1`);
     for (const [prefix, content, message, ...words] of [
       ["near/", "a: 1\nx: 1\ny: 1\n", "would delete 2 keys, but the file keeps only 1 in place"],
       ["near/", "{}\n", "would delete 3 keys, but the file keeps only 0", "--dry-run"],
-      ["", "a: 1\n", "keeps only 0 in place"],
+      ["", "a: 1\n", "keeps only 0 in place", "--any-prefix"],
       ["near/", "a: 1\nc: 3\n", "would delete 1 key, but --max-deletes allows only 0", "--max-deletes=0"],
     ] as const) {
       const result = await type("apply", prefix, await fileOf(content), "--delete", "--yes", ...words);

@@ -13,7 +13,7 @@ const NEW_LEASE = "id=$(quorate lease grant 600 | cut -d' ' -f2); quorate put /a
 const SCRIPTS: Readonly<Record<string, readonly [string, string]>> = {
   put: ["quorate put /app/a 1; quorate put /app/a 2 --prev-kv", "/app/a\n1\n"],
   get: ["quorate get --prefix /app/ --rev=2", "/app/theme\ndark\n"],
-  del: ["quorate put /app/gone 1; quorate del --prefix /app/gone --prev-kv", "1\n/app/gone\n"],
+  del: ["quorate put /app/gone 1; quorate del --prefix /app/gone --any-prefix --prev-kv", "1\n/app/gone\n"],
   edit: ["VISUAL='echo typed >' quorate edit /app/edited; quorate get /app/edited", "typed"],
   txn: [`printf 'value("/app/theme") = "light"\\n\\nput /app/t 1\\n\\n\\n' | quorate txn`, "SUCCESS"],
   diff: ["quorate diff /app/ --rev=2; quorate diff /app/ --rev=2 --to=3", "- dark\n+ light\n"],

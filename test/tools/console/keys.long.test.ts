@@ -178,6 +178,11 @@ describeConsole("keys", (stage) => {
     const page = await stage.open("keys");
     await click(page, "Import");
     const input = page.locator("[type=file]");
+    await input.setInputFiles(fileOf([["fine", "1"]]));
+    await shows(page, "The prefix is empty, so it matches all keys.");
+    await page.getByLabel("Allow an empty prefix").check();
+    await click(page, "Check the file");
+    await button(page, "Write 1 key").waitFor();
     await input.setInputFiles(fileOf([["fine", "1"], [""]]));
     await shows(page, 'Entry 2 of "kvs" (line 1) has no key.');
     const kvs = [{ key: btoa("port"), value: "8080" }];

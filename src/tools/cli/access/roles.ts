@@ -7,7 +7,7 @@ import type { Command } from "../command.ts";
 import { type Call, onCluster } from "../connection/on-cluster.ts";
 import { badArguments, onlyArgument } from "../failure.ts";
 import type { Flags } from "../flags.ts";
-import { fromKeyFlag, prefixFlag, rangeFlag, refuseUnnamedRange } from "../keys/range-flags.ts";
+import { anyPrefixFlag, fromKeyFlag, prefixFlag, rangeFlag, refuseUnnamedRange } from "../keys/range-flags.ts";
 import { quoted } from "../terminal/go-text.ts";
 import type { Line, Printer, Views } from "../terminal/printer.ts";
 
@@ -77,7 +77,7 @@ export const grantPermission: Command = {
   args: "ROLE read|write|readwrite KEY [END]",
   about: "allow a role some keys",
   notes: ['END needs --range. To grant all keys, use --from-key "".'],
-  flags: [prefixFlag, fromKeyFlag, rangeFlag],
+  flags: [prefixFlag, anyPrefixFlag, fromKeyFlag, rangeFlag],
   examples: ["editor readwrite /config/ --prefix"],
   run: onCluster(async (call) => {
     const [name, level, ...range] = call.args;

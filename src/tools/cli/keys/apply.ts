@@ -19,6 +19,7 @@ import { clamped, quoted } from "../terminal/go-text.ts";
 import { outputDrained } from "../terminal/output-drained.ts";
 import { progressLine } from "../terminal/progress-line.ts";
 import { firstLinesOf, keyName, linesOf } from "./diff.ts";
+import { checkedPrefix } from "./range-flags.ts";
 import { givenRevision, readPair } from "./revisions.ts";
 
 const SHOWN_KEYS = 50;
@@ -115,7 +116,7 @@ export const apply: Action<number> = async (call) => {
 function argumentsOf({ args, flags, printer }: Call) {
   const [prefix, path, ...more] = args;
   if (prefix === undefined || path === undefined || more.length > 0) {
-    throw badArguments('apply needs a prefix and a file; the prefix "" is all keys');
+    throw badArguments("apply needs a prefix and a file");
   }
   if (printer.format !== "simple") {
     throw new CommandFailure(Exit.badFeature, `${printer.format} not supported as output format`);
@@ -130,18 +131,20 @@ function argumentsOf({ args, flags, printer }: Call) {
   const maxDeletes = flags.isGiven("max-deletes") ? clamped(flags.number("max-deletes")) : undefined;
   if (maxDeletes !== undefined && !flags.bool("delete")) throw badArguments("--max-deletes needs --delete");
   if (maxDeletes !== undefined && maxDeletes < 0) throw badArguments("--max-deletes must be 0 or more");
-  return { prefix, path, maxDeletes, since: givenRevision(flags, "if-unchanged-since") };
+  return { prefix: checkedPrefix(prefix, flags), path, maxDeletes, since: givenRevision(flags, "if-unchanged-since") };
 }
 
-/** Values can be secrets, and the output of a pipeline goes to its log. */
+/** Values can be secrets, and the output of a pipeline goes to its log. --exit-code is the sign of a pipeline. */
 const showsValues = ({ flags }: Call, stream: NodeJS.WriteStream = process.stdout): boolean =>
-  flags.bool("dry-run") || stream.isTTY === true;
+  (flags.bool("dry-run") && !flags.bool("exit-code")) || stream.isTTY === true;
 
 function refuseFile(call: Call, path: string, error: unknown): never {
   if (error instanceof CommandFailure) throw error;
   const name = path === "-" ? "the standard input" : path;
-  if (error instanceof QuotingError && !showsValues(call, process.stderr))
-    throw new CommandFailure(Exit.invalidInput, `${name}: ${error.withoutQuote}`, "--dry-run shows the details.");
+  if (error instanceof QuotingError && !showsValues(call, process.stderr)) {
+    const advice = `--dry-run shows the details${call.flags.bool("exit-code") ? ", if you leave out --exit-code" : ""}.`;
+    throw new CommandFailure(Exit.invalidInput, `${name}: ${error.withoutQuote}`, advice);
+  }
   throw new CommandFailure(Exit.invalidInput, `${name}: ${messageOf(error)}`);
 }
 

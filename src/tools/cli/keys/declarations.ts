@@ -2,6 +2,7 @@
 
 import { type Command, inConsoleBundle } from "../command.ts";
 import { flag } from "../flags.ts";
+import { anyPrefixFlag } from "./range-flags.ts";
 
 export const edit: Command = {
   args: "KEY",
@@ -25,6 +26,7 @@ export const dump: Command = {
   flags: [
     flag("rev", "print the keys as they were at this revision", "number"),
     flag("with-leased", "also keys with a lease, such as locks and registrations"),
+    anyPrefixFlag,
   ],
   examples: ["/config/", "/config/ --rev 120"],
   ownFormat: "yaml",
@@ -42,7 +44,7 @@ export const apply: Command = {
     "",
     "It shows the difference and asks, and refuses if the keys change meanwhile.",
     "It writes one transaction, or says that the cluster's limits need several.",
-    "It prints values only to a terminal, or in a dry run.",
+    "It prints values only to a terminal, or in a dry run without --exit-code.",
   ],
   flags: [
     flag("delete", "also delete the keys of the prefix that the file lacks"),
@@ -52,6 +54,7 @@ export const apply: Command = {
     flag("exit-code", "with --dry-run: exit with 1 if there is a difference, and higher after an error"),
     flag("yes", "do not ask"),
     flag("with-leased", "also write and delete keys with a lease; written keys never expire"),
+    anyPrefixFlag,
   ],
   examples: ["/config/ config.yaml", "/config/ config.yaml --delete --dry-run --exit-code"],
   // The flag counts even if the command line has a mistake.

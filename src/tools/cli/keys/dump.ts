@@ -10,10 +10,11 @@ import { isCompacted } from "../key-space/replay.ts";
 import { keysText } from "../terminal/count-text.ts";
 import { outputDrained } from "../terminal/output-drained.ts";
 import { progressLine } from "../terminal/progress-line.ts";
+import { checkedPrefix } from "./range-flags.ts";
 import { givenRevision } from "./revisions.ts";
 
 export const dump: Action = async ({ args, flags, session, printer, deps }) => {
-  const prefix = onlyArgument(args, 'dump needs one prefix; "" is all keys');
+  const prefix = checkedPrefix(onlyArgument(args, "dump needs one prefix"), flags);
   const ranges = [wireRange({ prefix })];
   const isYaml = printer.format === "simple";
   if (!isYaml && printer.format !== "json")

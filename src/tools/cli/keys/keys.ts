@@ -19,6 +19,7 @@ import { leaseIdOf } from "../leases/lease-id.ts";
 import { clamped } from "../terminal/go-text.ts";
 import { deleteViews, putViews, rangeViews } from "./key-views.ts";
 import {
+  anyPrefixFlag,
   consistencyFlag,
   fromKeyFlag,
   prefixFlag,
@@ -134,7 +135,7 @@ export const del: Command = {
   args: "KEY [END]",
   about: "delete a key, or a range of keys",
   notes: ['END needs --range. To delete all keys, use --from-key "".'],
-  flags: [prefixFlag, fromKeyFlag, rangeFlag, prevKvFlag],
+  flags: [prefixFlag, anyPrefixFlag, fromKeyFlag, rangeFlag, prevKvFlag],
   examples: ["/config/color", "--prefix /config/"],
   run: onCluster(async ({ args, flags, program, session, printer }) => {
     const request = deleteRequest({ args, flags }, program);

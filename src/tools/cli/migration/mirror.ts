@@ -9,6 +9,7 @@ import { type Call, onCluster } from "../connection/on-cluster.ts";
 import { accessOf } from "../connection/session.ts";
 import { badArguments, CommandFailure, Exit, onlyArgument } from "../failure.ts";
 import { flag } from "../flags.ts";
+import { anyPrefixFlag, checkedPrefix } from "../keys/range-flags.ts";
 import { WatchStream } from "../keys/watch-stream.ts";
 import { keysText } from "../terminal/count-text.ts";
 import { clamped } from "../terminal/go-text.ts";
@@ -29,6 +30,7 @@ export const makeMirror: Command = {
     flag("max-txn-ops", "most changes in one transaction of the other cluster", "number", "128"),
     flag("dest-prefix", "what they begin with in the other cluster", "text"),
     flag("no-dest-prefix", "remove the prefix"),
+    anyPrefixFlag,
     flag("delete-surplus", "delete the keys of the destination's prefix that the source lacks"),
     flag("keep-surplus", "keep those keys"),
     flag("dest-user", "like --user, for the other cluster", "text"),
@@ -42,14 +44,16 @@ export const makeMirror: Command = {
   run: onCluster(async (call) => {
     const { args, flags, session, deps } = call;
     const destination = onlyArgument(args, "make-mirror takes one destination argument");
-    if (call.program === "quorate") refuseEmptyPrefixes(call);
+    // etcdctl takes any prefix, and takes an empty one for a missing flag.
+    const named = call.program === "quorate" ? ["prefix", "dest-prefix"].filter((name) => flags.isGiven(name)) : [];
+    for (const name of named) checkedPrefix(flags.text(name), flags, `--${name}`);
     const prefix = wireKey(flags.text("prefix"));
     const given = wireKey(flags.text("dest-prefix"));
     const hasNone = flags.bool("no-dest-prefix");
     if (hasNone && given !== "") {
       throw badArguments("`--dest-prefix` and `--no-dest-prefix` cannot be set at the same time, choose one");
     }
-    const destPrefix = hasNone || given !== "" ? given : prefix;
+    const destPrefix = hasNone || given !== "" || named.includes("dest-prefix") ? given : prefix;
     const firstRevision = clamped(flags.number("rev"));
     const maxOperations = clamped(flags.number("max-txn-ops"));
     if (maxOperations < 0) throw badArguments("--max-txn-ops must not be negative");
@@ -126,13 +130,6 @@ function surplusChoiceOf({ flags, program }: Call, copiesKeys: boolean): "refuse
   if (deletes && !copiesKeys) throw badArguments("--delete-surplus needs a copy of all keys: leave out --rev");
   if (deletes) return "delete";
   return keeps || program === "etcdctl" ? "keep" : "refuse";
-}
-
-/** An empty variable would copy all keys, or copy them to another place. */
-function refuseEmptyPrefixes({ flags }: Call): void {
-  const isEmpty = (name: string): boolean => flags.isGiven(name) && flags.text(name) === "";
-  if (isEmpty("prefix")) throw badArguments("--prefix is empty. To copy all keys, leave the flag out");
-  if (isEmpty("dest-prefix")) throw badArguments("--dest-prefix is empty. To remove the prefix, use --no-dest-prefix");
 }
 
 function operationOf(isDelete: boolean, key: string, value: Uint8Array): RequestOp {

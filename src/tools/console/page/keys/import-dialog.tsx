@@ -14,6 +14,7 @@ import { JobStatus } from "../feedback.tsx";
 import { useJob, type Work } from "../hooks.ts";
 import { List } from "../lists.tsx";
 import { UserText } from "../user-text.tsx";
+import { AnyPrefix, refusePrefix } from "./any-prefix.tsx";
 
 const LISTED_KEYS = 100;
 const SHOWN_BYTES = 80;
@@ -35,6 +36,8 @@ export function ImportKeys({ prefix: opened, onClose }: { readonly prefix: strin
   // A field would change or hide some characters.
   const fixed = piecesOf(opened).some(({ isEscape }) => isEscape) ? opened : "";
   const [typed, setTyped] = useState(textOf(opened.slice(fixed.length)) ?? "");
+  const [isAnyPrefix, setAnyPrefix] = useState(false);
+  const prefixText = (textOf(fixed) ?? "\ufffd") + typed;
   const [chosen, setChosen] = useState<File>();
   /** The prefix was edited after the last check of the file. */
   const [needsCheck, setNeedsCheck] = useState(false);
@@ -57,6 +60,7 @@ export function ImportKeys({ prefix: opened, onClose }: { readonly prefix: strin
     setNeedsCheck(false);
     void job.run(async (signal, report) => {
       try {
+        if (!isAnyPrefix) refusePrefix(prefixText);
         setChecked(await check(file, fixed + bytesOf(typed), signal, report));
       } catch (error) {
         throw signal.aborted ? new Error("Canceled. Nothing was changed.") : error;
@@ -73,8 +77,9 @@ export function ImportKeys({ prefix: opened, onClose }: { readonly prefix: strin
     startCheck(file);
   };
 
-  const editPrefix = (text: string): void => {
+  const editPrefix = (text: string, isAllowed = false): void => {
     setTyped(text);
+    setAnyPrefix(isAllowed);
     setNeedsCheck(true);
     forgetPlan();
   };
@@ -113,6 +118,12 @@ export function ImportKeys({ prefix: opened, onClose }: { readonly prefix: strin
           readOnly={job.isRunning}
           onText={editPrefix}
           onKeyDown={({ key }) => key === "Enter" && checkAgain?.()}
+        />
+        <AnyPrefix
+          prefix={prefixText}
+          isAllowed={isAnyPrefix}
+          disabled={job.isRunning}
+          onChange={(isAllowed) => editPrefix(typed, isAllowed)}
         />
         <label class="field">
           <span>
