@@ -127,8 +127,9 @@ function waitingText(lacks: number, missing: readonly ReplacedVoter[]): string {
   );
 }
 
+/** With --join, an empty member also finds the members that its settings do not name. */
 const offersMachine = (peer: Source, own: Source): boolean =>
-  peer.isHealCommand === true || (peer.kind === "empty" && names(peer, own));
+  peer.isHealCommand === true || (peer.kind === "empty" && (peer.joins === true || names(peer, own)));
 
 /** Whether the data may begin, or can be joined when it has a leader. */
 const contends = (source: Source): boolean =>
