@@ -148,7 +148,7 @@ test("continue alone after the loss of quorum", async () => {
   const restore = block("bin/quorate restore --config-file");
   expect(
     await runRecorded(restore, () => terminal.type(`${restore.trimEnd()} --discard-own-data --confirm-lost`)),
-  ).toContain("continues alone");
+  ).toContain("begins a new timeline");
   first.start();
   await expectGreetingAt(first);
   expect(await terminal.cluster.client(first).text("later")).toBe("1");
@@ -161,11 +161,14 @@ test("restore the backup in place, and heal another member", async () => {
   const restore = block("restore backup.db --config-file");
   const output = await runRecorded(restore, () => terminal.type(`${restore.trimEnd()} --discard-own-data`));
   expect(output).toContain("(m1) of 1");
-  const alone = await terminal.serve(`bin/quorate ${flagsOfM1}`);
-  await expectGreetingAt(alone);
-  const healed = await terminal.type(`bin/quorate heal ${flagsOf("quorate", 1)} --discard-own-data`);
-  expect(healed).toContain("healed this member");
-  await alone.kill("SIGTERM");
+  const heal = async () => {
+    const healed = await terminal.type(`bin/quorate heal ${flagsOf("quorate", 1)} --discard-own-data`);
+    expect(healed).toContain("healed this member");
+    return await terminal.serve(`bin/quorate ${flagsOf("quorate", 1)}`, 1);
+  };
+  const members = await Promise.all([terminal.serve(`bin/quorate ${flagsOfM1}`), heal()]);
+  for (const member of members) await expectGreetingAt(member);
+  await Promise.all(members.map((member) => member.kill()));
 });
 
 test("restore the backup for each member", async () => {

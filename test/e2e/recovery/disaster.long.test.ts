@@ -7,6 +7,7 @@ import { run } from "../../support/etcdctl.ts";
 import { Load, readAll } from "../../support/load.ts";
 import { addMember, NOT_STRICT, SHORT_LOG } from "../../support/reconfigure.ts";
 import { changeLargest, filesIn, flipped, stateOf } from "../damage/damage.ts";
+import { readiness } from "../membership/join-cluster.ts";
 import { fillUntilCut } from "../replication/log-cuts.ts";
 
 let cluster: Cluster;
@@ -73,7 +74,7 @@ describe("a lost quorum", () => {
     }
   });
 
-  test("the flag has no effect while the other members run; after it, an old member is refused and disturbs nothing", async () => {
+  test("the flag has no effect while the other members run; after it, an old member yields and disturbs nothing", async () => {
     cluster = await startCluster(3);
     const [survivor, old] = [await cluster.leader(), await cluster.follower()];
     await old.kill();
@@ -92,7 +93,7 @@ describe("a lost quorum", () => {
     await client.put("after", "2");
     const { raftTerm } = await client.status();
     flagged.start();
-    await flagged.logged("has another history");
+    await readiness(flagged, /has continued without this member/);
     await client.put("after", "3");
     expect((await client.status()).raftTerm).toBe(raftTerm);
   });

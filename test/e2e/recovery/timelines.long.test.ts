@@ -1,4 +1,4 @@
-import { rename, rm, writeFile } from "node:fs/promises";
+import { cp, rename, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { decode } from "../../../proto/codec.ts";
@@ -8,10 +8,12 @@ import { etcdBinary, run } from "../../support/etcdctl.ts";
 import { createForTest, startForTest } from "../../support/fixtures.ts";
 import { metricsOf } from "../../support/metrics.ts";
 import { restore, succeed } from "../backup/data-moves.ts";
+import { readiness } from "../membership/join-cluster.ts";
 
 const ID = /^[0-9a-f]{16}$/;
 const PATIENT = { timeout: 60_000 };
 const OTHER = "has another history";
+const YIELDED = /has continued without this member/;
 
 const filesOf = ({ dataDir }: MemberProcess): string[] =>
   ["member", "member/wal"].map((folder) => join(dataDir, folder, "history"));
@@ -52,7 +54,9 @@ test.each([true, false])(
     };
 
     old.start();
-    for (const member of [old, fresh]) {
+    // Without an id, the member cannot tell a rival from its own cluster, and only exchanges no data with it.
+    if (hasId) await readiness(old, YIELDED);
+    for (const member of hasId ? [] : [old, fresh]) {
       await member.logged(OTHER);
       expectBoth(member.log);
       expectBoth((await run(quorate, ["doctor", `--endpoints=${member.endpoint}`])).stdout, "Next step");
@@ -90,16 +94,22 @@ test.each([true, false])(
 
     const forced = cluster.replace(healed, old.variant([`--data-dir=${aside}`, "--force-new-cluster"]));
     await cluster.start([forced]);
-    // Members that it has removed elect no leader if they start beside it.
+    const stopped = emptied.map(({ dataDir }) => dataDir);
+    for (const directory of stopped) await cp(directory, `${directory}.copy`, { recursive: true });
+    // Members that it has removed yield if they start beside it.
     for (const member of emptied) member.start();
-    for (const member of emptied) await member.logged("this member starts no election");
+    for (const member of emptied) await readiness(member, YIELDED);
     await stop(cluster.members);
 
     // It does not stop them if they already run, and does not serve beside them.
+    for (const directory of stopped) {
+      await rm(directory, { recursive: true });
+      await rename(`${directory}.copy`, directory);
+    }
     await cluster.start(emptied);
     const returned = cluster.replace(forced, old.variant([`--data-dir=${aside}`]));
     returned.start();
-    await returned.logged("still serves in a cluster with a member at this peer URL");
+    await readiness(returned, YIELDED);
     await expect(keysAt(cluster, returned)).rejects.toThrow();
     expect(await keysAt(cluster, fresh)).toEqual(["new"]);
   },
@@ -120,7 +130,7 @@ test("separately restored members agree on an id, and on another one at the next
     await cluster.start(members);
   }
   old.start();
-  await old.logged(`That one has timeline ${await claimsOf(cluster.others(old))} (restored`);
+  await old.logged(`serves the timeline ${await claimsOf(cluster.others(old))}`);
 });
 
 test("members that have lost the id learn it again, and a cluster without one gets one", async () => {

@@ -70,7 +70,12 @@ test("lag and a power cut hold no member back, and a roll-back of all disks wait
   for (const member of members) await readiness(member, /^(?!ok)/);
   expect(await restore(m2)).toMatchObject({ code: 0 });
   m2.start();
-  await expectKey(m2);
+  await m1.kill();
+  expect(await run(quorate, ["heal", ...m1.flags, "--discard-own-data"], { timeoutMs: 120_000 })).toMatchObject({
+    code: 0,
+  });
+  m1.start();
+  await expectKey(m2, m1);
   expect(await cluster.client(m2).text("late")).toBe("value");
   expect(BigInt((await cluster.client(m2).put("next", "value")).header?.revision ?? 0)).toBeGreaterThan(revision);
 });
