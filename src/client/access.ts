@@ -1,5 +1,6 @@
 import { Permission as WirePermission } from "../../proto/generated/authpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
+import { prefixFault } from "../api/prefix-rule.ts";
 import { CALL_OPTIONS, type CallOptions, type Connection } from "./connection.ts";
 import type { KeyPrefix } from "./key-prefix.ts";
 import { exactKey, type Key, type KeyRange, keyBytes, wireRange } from "./key-range.ts";
@@ -122,6 +123,9 @@ function permissionOf({ permType, key, rangeEnd }: WirePermission): Permission {
   const level = (Object.keys(LEVELS) as PermissionLevel[]).find((each) => LEVELS[each] === permType) ?? "read";
   if (rangeEnd === "") return { level, range: exactKey(key) };
   if (rangeEnd === "\0") return { level, range: { from: key === "\0" ? "" : exactKey(key) } };
-  if (wireRange({ prefix: keyBytes(key) }).rangeEnd === rangeEnd) return { level, range: { prefix: exactKey(key) } };
-  return { level, range: { from: exactKey(key), to: exactKey(rangeEnd) } };
+  if (wireRange({ prefix: keyBytes(key) }).rangeEnd !== rangeEnd)
+    return { level, range: { from: exactKey(key), to: exactKey(rangeEnd) } };
+  // `allow` takes a prefix without a separator only as bytes.
+  const prefix = exactKey(key);
+  return { level, range: { prefix: typeof prefix === "string" && prefixFault(prefix) ? keyBytes(key) : prefix } };
 }

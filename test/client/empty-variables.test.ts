@@ -69,6 +69,7 @@ test("the spellings in the errors work, and a permission reads as it was granted
   await db.access.addRole("wide");
   for (const [range, left] of [
     [{ from: "\0", to: "b" }, ["b/1"]],
+    [{ prefix: Buffer.from("b") }, []],
     [{ from: "" }, []],
   ] as const) {
     await db.delete(range);
