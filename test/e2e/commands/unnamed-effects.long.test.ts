@@ -90,8 +90,9 @@ test("a role gets only a range that is named as one", async () => {
 
 test.each([
   ["get /a /b /c", "one argument as key"],
-  ["check perf --prefix ''", "would delete all keys"],
-  ["check datascale --prefix ''", "would delete all keys"],
+  ["check perf --prefix ''", "matches all keys"],
+  ["check perf --prefix /test", "also matches the keys of"],
+  ["check datascale --prefix ''", "matches all keys"],
   ["dump ''", "the prefix is empty"],
   ["dump /live", "add --any-prefix"],
   ["apply '' file --yes", "the prefix is empty"],

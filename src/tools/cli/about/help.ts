@@ -27,7 +27,8 @@ export function helpOf(program: Program, command: LoadedCommand): string {
 /** Returns the help of a command without the global flags. */
 export function descriptionOf(program: Program, command: LoadedCommand): string {
   const { name, args, about, notes = [], flags = [], examples, takesMemberFlags } = command;
-  const usage = [program, name, args, (flags.length > 0 || takesMemberFlags) && "[flags]"];
+  const flagsWord = (flags.length > 0 || takesMemberFlags) && "[flags]";
+  const usage = [program, name, ...(command.programAt === undefined ? [args, flagsWord] : [flagsWord, args])];
   const text = [`${about.slice(0, 1).toUpperCase()}${about.slice(1)}.`, ...notes];
   const exampleLines = examples.map((words) => `  ${program} ${name} ${words}`);
   const paragraphs = [

@@ -6,8 +6,9 @@ import { wireRange } from "../../../client/key-range.ts";
 import type { Command } from "../command.ts";
 import { metricsOf } from "../connection/metrics.ts";
 import { type Call, onCluster } from "../connection/on-cluster.ts";
-import { badArguments, CommandFailure, Exit, requestMessage } from "../failure.ts";
+import { CommandFailure, Exit, requestMessage } from "../failure.ts";
 import { type Flag, flag } from "../flags.ts";
+import { anyPrefixFlag, checkedPrefix } from "../keys/range-flags.ts";
 import { progressLine } from "../terminal/progress-line.ts";
 
 const SIZES: Readonly<Record<string, string>> = { small: "s", medium: "m", large: "l", xLarge: "xl" };
@@ -29,6 +30,7 @@ const CLEANUP_MS = 30_000;
 const checkFlags = (name: string): readonly Flag[] => [
   flag("load", "s, m, l or xl", "text", "s"),
   flag("prefix", "what the keys begin with", "text", `/etcdctl-check-${name}/`),
+  anyPrefixFlag,
   flag("auto-compact", "compact the history afterwards"),
   flag("auto-defrag", "free the disk space afterwards"),
 ];
@@ -124,9 +126,7 @@ function loadOf({ flags }: Call) {
 /** Rejects if there are keys with the prefix, because they are deleted after the check. */
 async function prepared({ session, flags, program }: Call) {
   const prefix = flags.text("prefix");
-  if (prefix === "" && program === "quorate") {
-    throw badArguments("--prefix is empty, so the check would delete all keys at its end. Leave the flag out");
-  }
+  if (program === "quorate") checkedPrefix(prefix, flags, "--prefix");
   const connection = await session.connection;
   const range = { ...wireRange({ prefix }), limit: 1, keysOnly: true };
   const { kvs } = await connection.call(rpcs.KVRange, range, { isRepeatable: true });
