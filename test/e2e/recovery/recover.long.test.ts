@@ -46,13 +46,13 @@ test("a key of a lease never gets the value of another owner", async () => {
   }
   const { stdout, stderr } = await succeed(quorate, ...words, "--yes");
   expect(stdout).toBe(
-    '{"revision":6,"toBringBack":0,"toSetBack":1,"leaseEnded":1,"held":3,"written":1,"skipped":0,"skippedKeys":[]}\n',
+    '{"revision":6,"toBringBack":0,"toSetBack":0,"leaseEnded":1,"held":4,"written":0,"skipped":0,"skippedKeys":[]}\n',
   );
-  expect(stderr).toContain('Left out: 3 keys that another lease holds now: "a", "b", "c"');
-  expect(await state()).toEqual(["new 3", "new 3", "new 3", "old 3", "new 0"]);
+  expect(stderr).toContain('Left out: 4 keys with a living lease: "a", "b", "c", "d"');
+  expect(await state()).toEqual(["new 3", "new 3", "new 3", "new 3", "new 0"]);
   await succeed(quorate, ...words, "--yes", "--without-lease");
-  expect(await state()).toEqual(["new 3", "new 3", "new 3", "old 3", "old 0"]);
-  expect(JSON.parse((await succeed(quorate, ...words)).stdout)).toMatchObject({ held: 3, written: 0 });
+  expect(await state()).toEqual(["new 3", "new 3", "new 3", "new 3", "old 0"]);
+  expect(JSON.parse((await succeed(quorate, ...words)).stdout)).toMatchObject({ held: 4, written: 0 });
 });
 
 test("the command that audit prints undoes a deletion, and keeps later edits", async () => {

@@ -272,7 +272,7 @@ describeConsole("one key", (stage) => {
     const page = await stage.open("keys?prefix=/o/");
     const dialog = page.getByRole("dialog");
     await click(region(page, "Recent changes"), `Undo revision ${revision}`);
-    await shows(dialog, "1 held by another lease");
+    await shows(dialog, "1 with a living lease");
     await press(page, "Escape");
     const view = await showKey(page, "/o/leader");
     await view.getByText("History", { exact: true }).click();

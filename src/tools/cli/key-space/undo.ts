@@ -14,8 +14,8 @@ import { type PastChange, replay } from "./replay.ts";
 import { throttle } from "./throttle.ts";
 
 /**
- * What an undo does to a key. `leaseGone`: the old value had a lease that has ended, such as a released lock. `held`: the key now has
- * a lease that the old value did not have, so it belongs to another owner.
+ * What an undo does to a key. `leaseGone`: the old value had a lease that has ended, such as a released lock. `held`: the key
+ * belongs to the program that keeps its lease alive.
  */
 export type StepKind = "restore" | "revert" | "remove" | "leaseGone" | "held";
 
@@ -81,7 +81,11 @@ const TRANSACTION_BYTES = 1 << 20;
 export async function stepOf(connection: Connection, both: KeyTwice, signal: AbortSignal): Promise<Step | undefined> {
   const { key, before, after } = both;
   const seen = after?.modRevision ?? 0;
-  if (before === undefined) return after && { kind: "remove", key, seen, value: undefined, replaced: after.value };
+  if (before === undefined) {
+    return (
+      after && { kind: after.lease === 0n ? "remove" : "held", key, seen, value: undefined, replaced: after.value }
+    );
+  }
   const isLeaseGone = await hasLeaseEnded(connection, before, signal);
   if (hasSameValue(both) && (isLeaseGone || before.lease === after?.lease)) return undefined;
   const isHeld = after !== undefined && after.lease !== 0n && after.lease !== before.lease;
@@ -96,11 +100,9 @@ export async function stepOf(connection: Connection, both: KeyTwice, signal: Abo
   };
 }
 
-function mergedStep(merge: Merge, both: KeyTwice, step: Step): Step {
-  // A lease expires at the old site when its owner has moved to the cluster.
-  if (step.kind === "remove" && both.after?.lease !== 0n) return { ...step, kind: "held" };
-  return { ...step, conflict: merge.conflictOf(both) };
-}
+/** Whether the key has a lease, or would get one back. A released lock that comes back would block all other clients. */
+const hasLivingLease = ({ after }: KeyTwice, { lease = 0n }: Step): boolean =>
+  (after?.lease ?? 0n) !== 0n || lease !== 0n;
 
 /** Narrows a range, which may have millions of keys, to those from the first to the last that has changed. */
 async function changedRange(changes: AsyncIterable<PastChange>, range: WireRange): Promise<WireRange> {
@@ -130,11 +132,13 @@ export async function* stepsOf(
   let compared = 0;
   const changed: KeyTwice[] = [];
   const group = async () => {
-    const read = async (found: KeyTwice) => {
+    const read = async (found: KeyTwice): Promise<Step | undefined> => {
       const valued = await withValues(connection, past ? { ...found, before: undefined } : found, revisions, signal);
       const both = past ? { ...valued, before: found.before } : valued;
       const step = await stepOf(connection, both, signal);
-      return step && merge ? mergedStep(merge, both, step) : step;
+      if (step === undefined) return undefined;
+      if (hasLivingLease(both, step)) return { ...step, kind: "held" };
+      return merge ? { ...step, conflict: merge.conflictOf(both) } : step;
     };
     return { compared, steps: (await Promise.all(changed.splice(0).map(read))).filter((step) => step !== undefined) };
   };

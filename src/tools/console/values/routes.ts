@@ -132,7 +132,7 @@ export const valueRoutes = {
       // A value without a lease had no owner, and the dialog says that the key loses its lease.
       if (step.kind === "held" && before?.lease !== 0n) {
         throw new Refusal(
-          "Nothing was written, because the key now belongs to another lease than that value did. To replace the value of its new owner, edit the key.",
+          "Nothing was written, because the key now has a lease that it did not have then. To take it from its owner, edit or delete the key.",
         );
       }
       if (step.kind === "leaseGone" && !withoutLease) {
@@ -166,6 +166,19 @@ export const valueRoutes = {
     { prefix: bytes, part: v.pipe(v.string(), v.maxLength(1_000)), ...lookup },
     async (cluster, request, signal) =>
       deletedKeys(cluster.connection, await rangeOf(cluster, request.prefix, signal), request, signal),
+  ),
+
+  /** Returns those of the deleted keys that do not exist now. */
+  missing: route(
+    { keys: v.array(v.object({ key, revision: integer(1) })) },
+    async ({ connection }, { keys }, signal) => {
+      const missing: typeof keys = [];
+      for (const each of keys) {
+        const { pair } = await readPair(connection, { key: each.key, keysOnly: true }, signal);
+        if (pair === undefined) missing.push(each);
+      }
+      return missing;
+    },
   ),
 
   /** Yields once, when a key of the prefix has changed after the revision. */

@@ -32,7 +32,7 @@ export const recover: Command = {
     "It skips keys that change meanwhile, and deletes none, with one exception:",
     "from the snapshot of a superseded member, it takes what that site changed",
     "after the split, deletions too, and leaves out conflicts with the cluster.",
-    "A key that another lease holds now stays as it is.",
+    "A key with a living lease, such as a lock, stays as it is.",
     "With -w json, the result is one object, and the text goes to stderr.",
     "The state is built in the directory for temporary files (TMPDIR).",
   ],
@@ -168,7 +168,7 @@ async function showDifference(connection: Connection, undo: Recovery, signal: Ab
       `Left out: ${keysText(counts.leaseEnded)} whose lease has ended. --without-lease brings such keys back for good.\n`,
     );
   }
-  if (counts.held > 0) say(`Left out: ${keysText(counts.held)} that another lease holds now: ${heldKeys.join(", ")}\n`);
+  if (counts.held > 0) say(`Left out: ${keysText(counts.held)} with a living lease: ${heldKeys.join(", ")}\n`);
   return counts;
 }
 

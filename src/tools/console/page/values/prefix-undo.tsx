@@ -188,6 +188,14 @@ function Deleted({ prefix, mayFollow, round, onRestored, onUndo }: DeletedProps)
   useEffect(() => {
     if (round > 0) pages.loaded.reload();
   }, [round]);
+  // The list may not show a second deletion: it does not always follow changes, and it has only the newest ones.
+  const asked = restored.length === 0 ? undefined : { keys: restored.map(({ key, revision }) => ({ key, revision })) };
+  const { value: missing } = useCall("values.missing", asked, { everyMs: 1_000 });
+  useEffect(() => {
+    if (!missing?.length) return;
+    setRestored((last) => last.filter(({ key }) => !missing.some((other) => other.key === key)));
+    pages.loaded.reload();
+  }, [missing]);
   const job = useJob();
   // An older page may have an earlier deletion of the same key.
   const all = [...restored, ...(pages.loaded.value?.flatMap(({ items }) => items) ?? [])].sort(

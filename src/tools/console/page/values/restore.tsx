@@ -67,7 +67,9 @@ export function RestoreDialog({ name, title, to, state: { version: current }, on
             <p>
               {version
                 ? `The key gets its value of revision ${version.modRevision}.`
-                : "The key did not exist then, so it is deleted."}{" "}
+                : current?.lease
+                  ? "The key did not exist then. But a lease holds it now, so the deletion will be refused."
+                  : "The key did not exist then, so it is deleted."}{" "}
               {version?.lease !== current?.lease &&
                 version &&
                 (version.lease

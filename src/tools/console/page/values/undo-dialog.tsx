@@ -13,7 +13,7 @@ const STEPS: Readonly<Record<PreviewKind, readonly [text: string, tone: string]>
   revert: ["to roll back", "notice"],
   remove: ["to delete", "critical"],
   leaseGone: ["lease ended", "warning"],
-  held: ["held by another lease", "warning"],
+  held: ["with a living lease", "warning"],
   changed: ["changed since", "warning"],
 };
 
@@ -88,7 +88,9 @@ export function UndoDialog({ prefix, target, onEnd, onClose }: Props) {
         />
       )}
       {preview && <Steps preview={preview} />}
-      {held > 0 && <p>Keys that another lease holds have a new owner, and are left as they are.</p>}
+      {held > 0 && (
+        <p>Keys with a living lease, such as locks, belong to running programs, and are left as they are.</p>
+      )}
       {leaseGone > 0 && (
         <label>
           <input type="checkbox" checked={withoutLease} onChange={() => setWithoutLease(!withoutLease)} /> Also restore{" "}
