@@ -1,12 +1,14 @@
 import { decode } from "../../../../proto/codec.ts";
+import { Compare, CompareCompareResult, CompareCompareTarget } from "../../../../proto/generated/etcdserverpb.ts";
 import { KeyValue } from "../../../../proto/generated/mvccpb.ts";
 import { rpcs } from "../../../../proto/generated/services.ts";
 import type { Connection } from "../../../client/connection.ts";
 import type { WireRange } from "../../../client/key-range.ts";
-import { Pages } from "../../../client/pages.ts";
 import { CompactedError } from "../../../client/request-error.ts";
 import { pause } from "../../../platform/abortable.ts";
 import { follow } from "../../cli/key-space/follow.ts";
+import { namePages, spanOf } from "../../cli/key-space/name-pages.ts";
+import { pagesOf } from "../../cli/key-space/range-reader.ts";
 import { isSameRange, latestRevision, prefixRange } from "../../cli/key-space/readable.ts";
 import type { Excerpt } from "./excerpt.ts";
 
@@ -125,16 +127,28 @@ export class LeasedKeys {
 
   async #scan(range: WireRange, revision: number): Promise<void> {
     const { signal } = this.#closed;
-    const pages = new Pages(this.#connection, range, { signal, revision, keysOnly: true, pageSize: PAGE_KEYS });
     let since = Date.now();
-    for await (const pair of pages.items((encoded) => decode(KeyValue, encoded))) {
-      this.#set(pair);
-      this.scanned = (this.scanned ?? 0) + 1;
-      if (this.scanned % PAGE_KEYS > 0) continue;
+    for await (const names of namePages(this.#connection, range, { signal, revision, pageSize: PAGE_KEYS })) {
       // Leaves the member at least half of its time for other clients.
-      await pause(Date.now() - since, signal);
+      if (names.length === PAGE_KEYS) await pause(Date.now() - since, signal);
       since = Date.now();
+      const areLeftOut = names.every(({ lease }) => lease === 0n) && (await this.#hasLeases(spanOf(names)));
+      for await (const pairs of areLeftOut ? pagesOf(this.#connection, [spanOf(names)], { signal }) : [names]) {
+        for (const pair of pairs) this.#set(pair);
+      }
+      this.scanned = (this.scanned ?? 0) + names.length;
     }
+  }
+
+  /** etcd 3.7 returns leases only together with values. This comparison finds the pages whose values must be read. */
+  async #hasLeases(range: WireRange): Promise<boolean> {
+    const hasNone = Compare.create({
+      ...range,
+      result: CompareCompareResult.EQUAL,
+      target: CompareCompareTarget.LEASE,
+      targetUnion: { kind: "lease", value: 0n },
+    });
+    return !(await this.#connection.call(rpcs.KVTxn, { compare: [hasNone] }, this.#options)).succeeded;
   }
 
   async #watch(range: WireRange, revision: number): Promise<void> {

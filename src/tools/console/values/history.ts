@@ -44,6 +44,8 @@ export interface DeletedKey {
 const PAGE = 30;
 /** More than a page, because many deleted keys may have been created again. */
 const DELETES_PER_STEP = 200;
+/** Limits the memory for large values. */
+const PARALLEL_READS = 16;
 
 const kindOf = (pair: KeyValue): ChangeKind => (pair.version === 1 ? "created" : "changed");
 
@@ -141,7 +143,8 @@ export async function deletedKeys(
   const describe = async ([key, revision]: [string, number]): Promise<DeletedKey | undefined> => {
     if (items.has(key) || (await readPair(connection, { key, keysOnly: true }, signal)).pair) return undefined;
     try {
-      const { pair } = await readPair(connection, { key, revision: revision - 1, keysOnly: true }, signal);
+      // With `keysOnly`, etcd 3.7 would leave out the lease.
+      const { pair } = await readPair(connection, { key, revision: revision - 1 }, signal);
       return pair && { key, revision, isLeaseGone: await hasLeaseEnded(connection, pair, signal) };
     } catch (error) {
       if (isCompacted(error)) return undefined;
@@ -151,7 +154,10 @@ export async function deletedKeys(
   const isEnough = async (found: Map<string, number>): Promise<boolean> => {
     kept = found.values().next().value ?? 0;
     const newestFirst = [...found].sort(([, first], [, second]) => second - first);
-    for (const item of await Promise.all(newestFirst.map(describe))) if (item) items.set(item.key, item);
+    while (newestFirst.length > 0) {
+      const described = await Promise.all(newestFirst.splice(0, PARALLEL_READS).map(describe));
+      for (const item of described) if (item) items.set(item.key, item);
+    }
     return dropped > 0 || items.size >= PAGE;
   };
   const search = { range, to: from || now, now, isThorough, onlyDeletes: true };
