@@ -18,6 +18,8 @@ export interface Failure {
   readonly reason?: string | undefined;
   /** A change may have taken effect nevertheless. */
   readonly mayBeApplied?: boolean;
+  /** The cluster cannot serve now, such as without a leader. */
+  readonly isUnavailable?: boolean;
 }
 
 export type CommandMessage =

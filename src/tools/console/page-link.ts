@@ -96,5 +96,6 @@ export function servePage(socket: WebSocket, clusters: readonly OpenCluster[], d
 
 function failureOf(error: unknown): Failure {
   if (!isRequestError(error)) return { message: messageOf(error) };
-  return { message: error.message, reason: error.reason, mayBeApplied: error.mayBeApplied };
+  const { message, reason, mayBeApplied, code } = error;
+  return { message, reason, mayBeApplied, isUnavailable: code === "Unavailable" || code === "DeadlineExceeded" };
 }

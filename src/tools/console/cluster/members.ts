@@ -92,6 +92,11 @@ export class Members {
   }
 }
 
+/** A member without a leader may lack entries that only the silent members have. */
+function lagOf({ applied, hasLeader }: NonNullable<SurveyedMember["vitals"]>, newest: number): number | undefined {
+  return hasLeader || applied < newest ? newest - applied : undefined;
+}
+
 function stateOf({ members }: Survey): ClusterState {
   const all = members.flatMap(({ vitals }) => vitals ?? []);
   const [newest] = all.toSorted((a, b) => b.applied - a.applied);
@@ -113,7 +118,7 @@ function stateOf({ members }: Survey): ClusterState {
     program: vitals?.measured && (vitals.measured.quorate ? "quorate" : "etcd"),
     version: vitals?.measured?.quorate?.version ?? vitals?.version,
     applied: vitals?.applied,
-    lag: vitals && newest && newest.applied - vitals.applied,
+    lag: vitals && newest && lagOf(vitals, newest.applied),
     size: vitals?.size,
     sizeInUse: vitals?.sizeInUse,
     quota: vitals?.quota,

@@ -10,7 +10,7 @@ import {
   alarmText,
   type ClusterState,
   countedSize,
-  entriesText,
+  entriesBehind,
   hasCaughtUp,
   type MemberState,
   nameOf,
@@ -101,7 +101,7 @@ const present = (...texts: readonly (string | false | undefined)[]): string[] =>
 
 /** False unless the member is known to lag. */
 const behindText = (member: MemberState): string | false =>
-  member.lag !== undefined && !hasCaughtUp(member) && `${nameOf(member)} is ${entriesText(member.lag)} behind`;
+  member.lag !== undefined && !hasCaughtUp(member) && `${nameOf(member)} is ${entriesBehind(member)} behind`;
 
 /** Describes the majority with these voters. Refuses if too few of them work. */
 function majorityOf(voters: readonly MemberState[], noun: string): Pick<Plan, "effects" | "warnings"> {
@@ -422,6 +422,7 @@ const ownStateWarnings = (member: MemberState): string[] =>
   present(
     'The backup may lack the latest writes, so its name ends with "unconfirmed".',
     behindText(member) && `${behindText(member)}.`,
+    member.role !== "replica" && member.lag === undefined && `It is not known how far ${nameOf(member)} is behind.`,
     // The count of entries is 0 if only replicas answer.
     member.role === "replica" && !isUpToDate(member) && `The age of this replica's data is ${lagText(member)}.`,
   );

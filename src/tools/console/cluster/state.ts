@@ -18,7 +18,7 @@ export interface MemberState
   readonly version: string | undefined;
   /** The index of the last entry that it has applied. */
   readonly applied: number | undefined;
-  /** Entries that another member has applied, and this one has not. */
+  /** Entries that another member has applied, and this one has not. Only a lower bound unless the member works. */
   readonly lag: number | undefined;
   readonly size: number | undefined;
   readonly sizeInUse: number | undefined;
@@ -55,6 +55,9 @@ export const hasCaughtUp = ({ isWorking, lag, applied = 0 }: MemberState): boole
 export const nameOf = ({ name, id }: Pick<MemberState, "name" | "id">): string => name || `member ${id}`;
 
 export const entriesText = (count: number): string => counted(count, "entry", "entries");
+
+export const entriesBehind = ({ lag, isWorking }: MemberState): string | undefined =>
+  lag === undefined ? undefined : `${isWorking ? "" : "at least "}${entriesText(lag)}`;
 
 export function alarmText({ members }: ClusterState, { kind, member }: AlarmState): string {
   const known = members.find(({ id }) => id === member);

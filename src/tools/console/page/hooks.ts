@@ -1,6 +1,6 @@
 import { useEffect, useRef, useState } from "preact/hooks";
 import { call, type ItemOf, items, type NameOf, type RequestOf, type ResponseOf } from "./api.ts";
-import { reconnections } from "./link.ts";
+import { CallError, reconnections } from "./link.ts";
 import { useShared } from "./shared-value.ts";
 
 export const RETRY_MS = 2_000;
@@ -17,7 +17,7 @@ export interface Loaded<T> {
 function useSource<T>(
   key: string | undefined,
   source: (signal: AbortSignal, show: (value: T) => void) => Promise<void>,
-  againMs: (hasFailed: boolean) => number | undefined,
+  againMs: (error: Error | undefined) => number | undefined,
 ): Loaded<T> {
   const [state, setState] = useState<{ key?: string; value?: T | undefined; error?: Error }>({});
   const [round, setRound] = useState(0);
@@ -30,7 +30,7 @@ function useSource<T>(
     const finish = (error?: Error): void => {
       if (ended.signal.aborted) return;
       if (error !== undefined) setState((last) => ({ key, value: last.key === key ? last.value : undefined, error }));
-      const ms = againMs(error !== undefined);
+      const ms = againMs(error);
       if (ms !== undefined) timer = window.setTimeout(reload, ms);
     };
     source(ended.signal, (value) => setState({ key, value })).then(() => finish(), finish);
@@ -46,7 +46,7 @@ function useSource<T>(
 const keyOf = (name: string, request: unknown): string | undefined =>
   request === undefined ? undefined : JSON.stringify([name, request]);
 
-/** Loads the response, and again when the request changes. Without a request, nothing is loaded. */
+/** Loads the response, and again when the request changes or the cluster was unavailable. Without a request, nothing is loaded. */
 export function useCall<Name extends NameOf<"call">>(
   name: Name,
   request: RequestOf<Name> | undefined,
@@ -55,7 +55,7 @@ export function useCall<Name extends NameOf<"call">>(
   return useSource(
     keyOf(name, request),
     async (signal, show) => show(await call(name, request as RequestOf<Name>, signal)),
-    () => everyMs,
+    (error) => everyMs ?? (error instanceof CallError && error.isUnavailable ? RETRY_MS : undefined),
   );
 }
 
@@ -75,7 +75,7 @@ export function useStream<Name extends NameOf<"stream">>(
         show(item);
       }
     },
-    (hasFailed) => (hasFailed ? RETRY_MS : undefined),
+    (error) => (error === undefined ? undefined : RETRY_MS),
   );
 }
 

@@ -11,11 +11,14 @@ export class CallError extends Error {
   readonly reason: string | undefined;
   /** A change may have taken effect nevertheless. */
   readonly mayBeApplied: boolean;
+  /** The cluster cannot serve now, such as without a leader. */
+  readonly isUnavailable: boolean;
 
-  constructor({ message, reason, mayBeApplied = false }: Failure) {
+  constructor({ message, reason, mayBeApplied = false, isUnavailable = false }: Failure) {
     super(message);
     this.reason = reason;
     this.mayBeApplied = mayBeApplied;
+    this.isUnavailable = isUnavailable;
   }
 }
 

@@ -6,7 +6,7 @@ import {
   alarmText,
   type ClusterState,
   countedSize,
-  entriesText,
+  entriesBehind,
   hasCaughtUp,
   type MemberState,
   nameOf,
@@ -153,9 +153,9 @@ function Version({ program, version }: MemberState) {
 
 /** A replica shows the age of its state. A count of entries would be 0 at a site that is partitioned as a whole. */
 function Lag(member: MemberState) {
-  const { role, lag, lagMs } = member;
+  const { role, lagMs } = member;
   if (role === "replica") return lagMs === undefined ? UNKNOWN : lagText(member);
-  return lag === undefined ? UNKNOWN : entriesText(lag);
+  return entriesBehind(member) ?? UNKNOWN;
 }
 
 function problemOf(member: MemberState): string | undefined {

@@ -1,5 +1,5 @@
 import type { ComponentChildren } from "preact";
-import { useState } from "preact/hooks";
+import { useEffect, useState } from "preact/hooks";
 import type { WireRange } from "../../../../client/key-range.ts";
 import { bytesOf, visible } from "../../../cli/terminal/text.ts";
 import type { Answer, Overview } from "../../permissions/directory.ts";
@@ -23,10 +23,12 @@ interface Props {
   readonly overview: Overview;
   /** The question is asked again when this changes. */
   readonly round: number;
+  /** Called when a check fails, or contradicts the overview. */
+  readonly onDoubt: () => void;
 }
 
 /** The question is in the address, so that an answer can be passed on as a link. */
-export function AccessCheck({ overview: { users, self, seesAll, leftOut }, round }: Props) {
+export function AccessCheck({ overview: { users, self, seesAll, leftOut, areUsersOn }, round, onDoubt }: Props) {
   const { params } = usePlace();
   const { user, key = "" } = params;
   const [action, isPrefix] = [params.action === "write" ? "write" : "read", params.scope === "prefix"] as const;
@@ -67,15 +69,21 @@ export function AccessCheck({ overview: { users, self, seesAll, leftOut }, round
         </button>
       </form>
       <div class="answer live-region" role="status" aria-label="Answer">
-        {asked && <OneAnswer key={`${round} ${checks}`} asked={asked} />}
+        {asked && <OneAnswer key={`${round} ${checks}`} {...{ asked, areUsersOn, onDoubt }} />}
       </div>
     </section>
   );
 }
 
+type AnswerProps = { readonly asked: Asked } & Pick<Overview, "areUsersOn"> & Pick<Props, "onDoubt">;
+
 /** Each check has its own, so that an earlier "Yes" does not stay while a check runs, or after it has failed. */
-function OneAnswer({ asked }: { readonly asked: Asked }) {
+function OneAnswer({ asked, areUsersOn, onDoubt }: AnswerProps) {
   const loaded = useCall("permissions.may", asked);
+  const hasDoubt = loaded.error !== undefined || loaded.value?.areUsersOn === !areUsersOn;
+  useEffect(() => {
+    if (hasDoubt) onDoubt();
+  }, [hasDoubt]);
   return <Await loaded={loaded}>{(answer) => <AnswerNote asked={asked} answer={answer} />}</Await>;
 }
 

@@ -32,12 +32,13 @@ export function PermissionsPage() {
     setRound(round + 1);
     loaded.reload();
   };
+  // After an error, the last overview may no longer be true.
   return (
-    <Await loaded={loaded}>
+    <Await loaded={loaded.error === undefined ? loaded : { ...loaded, value: undefined }}>
       {(overview) => (
         <div class="stack permissions">
           <Limits overview={overview} />
-          <AccessCheck overview={overview} round={round} />
+          <AccessCheck overview={overview} round={round} onDoubt={loaded.reload} />
           <Grants overview={overview} reload={readAgain} />
         </div>
       )}
