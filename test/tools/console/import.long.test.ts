@@ -1,9 +1,12 @@
 /** The import dialog has the checks of `quorate apply`, and shows what it would overwrite. */
 import { readFile } from "node:fs/promises";
 import type { Page } from "playwright-core";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
+import { connect } from "../../../src/client/exports.ts";
+import { startCluster } from "../../support/cluster.ts";
 import { axe, describeConsole, picture } from "./harness.ts";
-import { button, click, shows, texts } from "./pages.ts";
+import { LossyRelay } from "./lossy-relay.ts";
+import { button, click, PATIENT, press, shows, texts } from "./pages.ts";
 import { addUsers } from "./servers.ts";
 
 const NAMES = ["color", "db/host", "db/port", "limit", "mode", "owner", "region"];
@@ -73,6 +76,68 @@ describeConsole("the import of keys", (stage) => {
     await axe(page);
     await click(page, "Show more keys");
     await shows(page, "/big/jobs/149 = waiting");
+  });
+
+  stage.testOnce("the preview hides no difference of a long value", async () => {
+    const client = await stage.client();
+    const config = (level: string, host: string) => `level=${level};${"x".repeat(900)};host=${host}`;
+    await client.put("/long/config", config("info", "db1"));
+    await client.put("/long/text", `${"a".repeat(400)} old end`);
+    const page = await stage.open("keys?prefix=/long/");
+    await click(page, "Import");
+    await choose(page, `config: ${config("debug", "db2")}\ntext: ${"b".repeat(400)} new end\n`);
+    await shows(page, /from level=info;x+… to level=debug;x+…/);
+    await shows(page, /and from …x+;host=db1 to …x+;host=db2/);
+    await shows(page, "more differs");
+    await picture(page, "import-differences");
+    await click(page, "Compare the whole values");
+    await shows(page.getByRole("region", { name: "Differences" }), "new end");
+    await axe(page);
+  });
+
+  stage.testOnce("after two Escapes, the partial result is visible and the dialog opens again", async () => {
+    const relay = await LossyRelay.start(
+      (await stage.cluster()).endpoints.map((each) => Number(each.split(":").at(-1))),
+    );
+    const page = await stage.open("keys?prefix=/esc/", {
+      at: await stage.console(["--command-timeout=30s"], relay.endpoints),
+    });
+    await click(page, "Import");
+    await choose(page, Array.from({ length: 300 }, (_, at) => `key${at}: value${at}.\n`).join(""));
+    await button(page, "Write 300 keys").waitFor();
+    await Promise.all([relay.lose("answer", "value130."), click(page, "Write 300 keys")]);
+    await press(page, "Escape", "Escape", "Escape");
+    await page.getByRole("dialog").waitFor();
+    relay.cut();
+    await shows(page.getByRole("dialog"), "Imported 256 of 300 keys.");
+    await picture(page, "import-canceled");
+    await press(page, "Escape");
+    await page.locator("dialog").waitFor({ state: "detached" });
+    await shows(page, "Imported 256 of 300 keys.");
+    await click(page, "Import");
+    await page.getByRole("dialog").waitFor();
+  });
+
+  stage.testOnce("a user needs the permission to write only the keys that differ", async () => {
+    const cluster = await startCluster(1, ["--bcrypt-cost=4"]);
+    onTestFinished(() => cluster.destroy());
+    const own = connect({ endpoints: cluster.endpoints, timeoutMs: PATIENT.timeout });
+    onTestFinished(() => own.close());
+    for (const key of ["/app/fixed", "/app/own/color"]) await own.put(key, "blue");
+    await addUsers(own, "root", "ann");
+    await own.access.allow("ann", { level: "read", range: { prefix: "/app/" } });
+    await own.access.allow("ann", { level: "readwrite", range: { prefix: "/app/own/" } });
+    await own.access.enable();
+    const page = await stage.open("keys?prefix=/app/", {
+      at: await stage.console(["--user=ann:pw"], cluster.endpoints),
+    });
+    const yaml = await exported(page, /YAML/);
+    await click(page, "Import");
+    await choose(page, yaml.replaceAll("blue", "red"));
+    await shows(page, 'the key "/app/fixed" is refused');
+    await choose(page, yaml.replace("color: blue", "color: red"));
+    await click(page, "Write 1 key");
+    await shows(page, "Imported 1 of 1 key.");
   });
 
   test("it refuses the files that apply refuses", async () => {

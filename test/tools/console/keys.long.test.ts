@@ -150,8 +150,8 @@ describeConsole("keys", (stage) => {
     await button(page, "Delete 6 keys").waitFor();
     await client.put("odd/late", "");
     await click(page, "Delete 6 keys");
-    await shows(page, "now has 7 keys, not 6. Nothing was deleted");
-    await click(page, "Delete 7 keys");
+    await shows(page, "Deleted 6 keys. Kept 1 key");
+    await client.delete("odd/late");
     await names(page).toEqual(["config/", "jobs/", "services/"]);
 
     await click(page, "Import");

@@ -5,15 +5,17 @@ import { isDenied } from "../../../client/request-error.ts";
 import { pause } from "../../../platform/abortable.ts";
 import { isRequestError } from "../../cli/failure.ts";
 import { ExportedKeys, jsonExport } from "../../cli/key-files/export-file.ts";
-import { checkPuts, writePuts } from "../../cli/key-files/import-batch.ts";
+import { writePuts } from "../../cli/key-files/import-batch.ts";
 import { yamlExport } from "../../cli/key-files/yaml-export.ts";
 import { pagesOf } from "../../cli/key-space/range-reader.ts";
-import { countKeys, isSameRange, latestRevision, prefixRange, readableRanges } from "../../cli/key-space/readable.ts";
+import { isSameRange, latestRevision, prefixRange, readableRanges } from "../../cli/key-space/readable.ts";
 import { measureSpace } from "../../cli/key-space/space.ts";
 import { keysText } from "../../cli/terminal/count-text.ts";
 import { bytes, download, integer, Refusal, route, stream } from "../route.ts";
 import { csvExport } from "./csv-export.ts";
+import { deleteCounted } from "./delete-counted.ts";
 import { firstPairs } from "./first-pairs.ts";
+import { checkPuts } from "./import-check.ts";
 import { KeyIndex, type Overview } from "./key-index.ts";
 
 const SMALL_BYTES = 4_000_000;
@@ -23,10 +25,6 @@ const SHORTEST_PAUSE_MS = 200;
 const LONGEST_PAUSE_MS = 2_000;
 /** A search reads all names, so it is repeated only after this many times its duration. */
 const SEARCH_REST = 10;
-/** Deleting a million keys is one request. */
-const DELETE_MS = 120_000;
-/** A prefix that others write to could never be deleted if its count had to stay the same. */
-const TOLERATED_GROWTH = 1.01;
 
 const filled = v.pipe(bytes, v.nonEmpty("must not be empty"));
 const short = (most: number) => v.pipe(bytes, v.maxLength(most, `must not be longer than ${most} bytes`));
@@ -56,21 +54,15 @@ export const keyRoutes = {
   firstPairs: route({ prefix: bytes }, (cluster, { prefix }, signal) => firstPairs(cluster, prefix, signal)),
 
   /** Asks the cluster, not the index. Fails unless the user may read all of the prefix. */
-  count: route({ prefix: bytes }, ({ connection }, { prefix }, signal) =>
-    countKeys(connection, [prefixRange(prefix)], { signal }),
-  ),
+  count: route({ prefix: bytes }, async ({ connection }, { prefix }, signal) => {
+    const request = { ...prefixRange(prefix), countOnly: true };
+    const { count, header } = await connection.call(rpcs.KVRange, request, { signal, isRepeatable: true });
+    return { count, revision: header?.revision ?? 0 };
+  }),
 
-  /** `announced` is the count that the user has seen. */
-  deletePrefix: route(
-    { prefix: filled, announced: integer() },
-    async ({ connection }, { prefix, announced }, signal) => {
-      const range = prefixRange(prefix);
-      const count = await countKeys(connection, [range], { signal });
-      if (count > TOLERATED_GROWTH * announced) {
-        throw new Refusal(`The prefix now has ${count} keys, not ${announced}. Nothing was deleted. Check them first.`);
-      }
-      return (await connection.call(rpcs.KVDeleteRange, range, { signal, timeoutMs: DELETE_MS })).deleted;
-    },
+  /** `revision` is that of the count that the user has seen. */
+  deletePrefix: stream({ prefix: filled, revision: integer(1) }, ({ connection }, { prefix, revision }, signal) =>
+    deleteCounted(connection, prefixRange(prefix), revision, signal),
   ),
 
   create: route(put, async ({ connection }, pair, signal) => {
@@ -78,8 +70,9 @@ export const keyRoutes = {
     if (taken.length > 0) throw new Refusal("This key exists already. Choose another name, or edit that key.");
   }),
 
-  checkImport: route({ puts: batchOf(v.strictObject(put)) }, ({ connection }, { puts }, signal) =>
-    checkPuts(connection, puts, signal),
+  checkImport: route(
+    { puts: batchOf(v.strictObject({ ...put, wasLeased: v.boolean() })), withLeased: v.boolean() },
+    ({ connection }, { puts, withLeased }, signal) => checkPuts(connection, puts, signal, withLeased),
   ),
 
   import: route(

@@ -27,13 +27,15 @@ export function Dialog({ title, onClose, wide = false, children }: DialogProps) 
   }, []);
   const cancel = (event: Event): void => {
     // A file input also has this event.
-    if (event.target !== dialog.current) return;
+    if (event.target !== dialog.current || !event.cancelable) return;
     event.preventDefault();
     onClose();
   };
-  // Browsers let a page refuse Escape only once.
+  // Browsers let a page refuse Escape only once. `onClose` may only cancel a job, whose result must then be visible.
   const closed = (): void => {
-    if (dialog.current?.isConnected) onClose();
+    if (!dialog.current?.isConnected) return;
+    dialog.current.showModal();
+    onClose();
   };
   return (
     <dialog ref={dialog} class={wide ? "wide" : ""} aria-labelledby={id} onCancel={cancel} onClose={closed}>

@@ -1,10 +1,10 @@
 import { useState } from "preact/hooks";
-import { keysText } from "../../../cli/terminal/count-text.ts";
+import { keysText, numberText } from "../../../cli/terminal/count-text.ts";
 import { bytesOf } from "../../../cli/terminal/text.ts";
 import type { Overview } from "../../keys/key-index.ts";
 import type { Entry, Listing } from "../../keys/listing.ts";
 import { announce } from "../announce.tsx";
-import { call } from "../api.ts";
+import { items } from "../api.ts";
 import { Confirm } from "../dialog.tsx";
 import { Await } from "../feedback.tsx";
 import { useCall, useStream, type Work } from "../hooks.ts";
@@ -18,10 +18,15 @@ export function DeletePrefix({ prefix: given, onClose }: { readonly prefix: stri
   const [prefix, setPrefix] = useState(folder);
   const counted = useCall("keys.count", { prefix });
   const named = useStream("keys.tree", { separator, views: [{ prefix, from: "" }] });
-  const announced = counted.value ?? 0;
-  const run: Work = async (signal) => {
+  const { count: announced = 0, revision = 0 } = counted.value ?? {};
+  const run: Work = async (signal, report) => {
     try {
-      announce(`Deleted ${keysText(await call("keys.deletePrefix", { prefix, announced }, signal))}.`);
+      let [deleted, kept] = [0, 0];
+      for await ({ deleted, kept } of items("keys.deletePrefix", { prefix, revision }, signal)) {
+        report({ label: `${numberText(deleted)} of ${keysText(announced)}`, done: deleted, total: announced });
+      }
+      const rest = kept === 0 ? "" : ` Kept ${keysText(kept)} that others wrote after the count.`;
+      announce(`Deleted ${keysText(deleted)}.${rest}`);
     } catch (error) {
       counted.reload();
       throw error;
@@ -40,11 +45,12 @@ export function DeletePrefix({ prefix: given, onClose }: { readonly prefix: stri
       {folder !== given && choice(folder, "Only the folder")}
       {folder !== given && choice(given, "All keys and folders that begin with")}
       <Await loaded={counted}>
-        {(count) => (
+        {({ count }) => (
           <>
             <p role="status">
               <UserText bytes={prefix} /> has <strong>{keysText(count)}</strong>.{" "}
-              {count > 0 && "Deleted keys can be restored here until the history is compacted."}
+              {count > 0 &&
+                "Keys that are created from now on stay. Deleted keys can be restored here until the history is compacted."}
             </p>
             {count > 0 && <Await loaded={named}>{(overview) => <Contents {...overview} />}</Await>}
           </>

@@ -2,11 +2,12 @@
 import "./import-dialog.css";
 import { useMemo, useState } from "preact/hooks";
 import type { ImportedPair, ImportFile } from "../../../cli/key-files/file-content.ts";
-import type { CheckedPut, OldPart } from "../../../cli/key-files/import-batch.ts";
 import { readImportFile, refuseLargeFile } from "../../../cli/key-files/import-file.ts";
 import { batchesOf, type Plan, planImport } from "../../../cli/key-files/import-plan.ts";
 import { keysText, numberText } from "../../../cli/terminal/count-text.ts";
 import { bytesOf, piecesOf, textOf } from "../../../cli/terminal/text.ts";
+import type { CheckedPut } from "../../keys/import-check.ts";
+import { announce } from "../announce.tsx";
 import { call } from "../api.ts";
 import { Button, TextField } from "../controls.tsx";
 import { Dialog } from "../dialog.tsx";
@@ -15,9 +16,9 @@ import { useJob, type Work } from "../hooks.ts";
 import { List } from "../lists.tsx";
 import { UserText } from "../user-text.tsx";
 import { AnyPrefix, refusePrefix } from "./any-prefix.tsx";
+import { ImportValue } from "./import-value.tsx";
 
 const LISTED_KEYS = 100;
-const SHOWN_BYTES = 80;
 
 /** A file, and what the cluster has for each of its entries. */
 interface Checked {
@@ -94,6 +95,11 @@ export function ImportKeys({ prefix: opened, onClose }: { readonly prefix: strin
     const { puts } = plan as Plan;
     const skipped: string[] = [];
     let done = 0;
+    // The first check has left out the keys with a lease.
+    for (const batch of withLeased ? batchesOf(puts) : []) {
+      const asked = batch.map(({ key, value }) => ({ key, value, wasLeased: false }));
+      await call("keys.checkImport", { puts: asked, withLeased }, signal);
+    }
     setChecked(undefined);
     try {
       for (const batch of batchesOf(puts)) {
@@ -108,8 +114,14 @@ export function ImportKeys({ prefix: opened, onClose }: { readonly prefix: strin
     }
   };
 
+  const close = (): void => {
+    // A second Escape may come just after the first one has stopped the import.
+    if (outcome !== undefined && outcome.written < outcome.total) announce(importedText(outcome));
+    onClose();
+  };
+
   return (
-    <Dialog title="Import keys" onClose={job.isRunning ? job.cancel : onClose}>
+    <Dialog title="Import keys" onClose={job.isRunning ? job.cancel : close}>
       <div class="stack">
         <TextField
           caption={fixed === "" ? "Prefix" : afterFixed}
@@ -175,7 +187,8 @@ async function check(chosen: File, prefix: string, ...[signal, report]: Paramete
   const present = new Map<string, CheckedPut>();
   for (const batch of batchesOf(file.entries)) {
     report({ label: "Checking", done: present.size, total: file.entries.length });
-    const found = await call("keys.checkImport", { puts: batch.map(({ key, value }) => ({ key, value })) }, signal);
+    const puts = batch.map(({ key, value, wasLeased }) => ({ key, value, wasLeased }));
+    const found = await call("keys.checkImport", { puts, withLeased: false }, signal);
     for (const [at, { key }] of batch.entries()) present.set(key, found[at] as CheckedPut);
   }
   // This throws for a file that is refused. The checkbox must not lead to such a plan later.
@@ -187,7 +200,7 @@ function PlanView({ plan, present }: { readonly plan: Plan } & Pick<Checked, "pr
   const keysWhere = (exists: boolean) =>
     plan.puts
       .filter((put) => put.modRevision > 0 === exists)
-      .map((put) => ({ ...put, old: present.get(put.key)?.old }));
+      .map((put) => ({ ...put, changes: present.get(put.key)?.changes }));
   return (
     <>
       <p>{plan.puts.length > 0 ? "Nothing is changed yet. The import would:" : "There is nothing to import."}</p>
@@ -204,19 +217,21 @@ function PlanView({ plan, present }: { readonly plan: Plan } & Pick<Checked, "pr
   );
 }
 
+const importedText = ({ written, total }: Pick<Outcome, "written" | "total">): string =>
+  `Imported ${numberText(written)} of ${keysText(total)}.`;
+
 function OutcomeView({ outcome: { written, total, skipped } }: { readonly outcome: Outcome }) {
   return (
     <>
       <p class={written === total ? "note ok" : "note warning"}>
-        Imported {numberText(written)} of {keysText(total)}.{" "}
-        {written + skipped.length < total && "Choose the file again to continue."}
+        {importedText({ written, total })} {written + skipped.length < total && "Choose the file again to continue."}
       </p>
       <KeyList title="Not written, because others changed them meanwhile:" keys={skipped.map((key) => ({ key }))} />
     </>
   );
 }
 
-type Listed = Pick<ImportedPair, "key"> & Partial<ImportedPair> & { readonly old?: OldPart | undefined };
+type Listed = Pick<ImportedPair, "key"> & Partial<ImportedPair> & Partial<Pick<CheckedPut, "changes">>;
 
 function KeyList({ title, keys }: { readonly title: string; readonly keys: readonly Listed[] }) {
   const [most, setMost] = useState(LISTED_KEYS);
@@ -231,26 +246,11 @@ function KeyList({ title, keys }: { readonly title: string; readonly keys: reado
   );
 }
 
-/** Shows the value as it would be stored, after the value that it replaces. */
-function lineOf({ key, value, old }: Listed) {
-  const from = old?.from ?? 0;
+function lineOf({ key, value, changes }: Listed) {
   return (
     <>
       <UserText bytes={key} />
-      {value !== undefined && <span class="muted">{old === undefined ? " = " : " from "}</span>}
-      {old !== undefined && <ValuePart {...old} plain />}
-      {old !== undefined && <span class="muted"> to </span>}
-      {value !== undefined && <ValuePart from={from} bytes={atob(value).slice(from)} plain={from > 0} />}
-    </>
-  );
-}
-
-function ValuePart({ from, bytes, plain }: OldPart & { readonly plain: boolean }) {
-  if (bytes === "" && from === 0) return <span class="muted">an empty value</span>;
-  return (
-    <>
-      {from > 0 && "…"}
-      <UserText bytes={bytes} most={SHOWN_BYTES} plain={plain} />
+      {value !== undefined && <ImportValue name={key} value={atob(value)} changes={changes} />}
     </>
   );
 }
