@@ -1,13 +1,7 @@
 /** Checks and writes the transactions of an import. */
 import { isUtf8 } from "node:buffer";
-import { decode } from "../../../../proto/codec.ts";
-import {
-  type Compare,
-  RangeRequest,
-  type RequestOp,
-  type ResponseOp,
-} from "../../../../proto/generated/etcdserverpb.ts";
-import { KeyValue } from "../../../../proto/generated/mvccpb.ts";
+import type { Compare } from "../../../../proto/generated/etcdserverpb.ts";
+import type { KeyValue } from "../../../../proto/generated/mvccpb.ts";
 import { rpcs } from "../../../../proto/generated/services.ts";
 import type { Connection } from "../../../client/connection.ts";
 import { keyBytes } from "../../../client/key-range.ts";
@@ -15,7 +9,6 @@ import { RequestError } from "../../../client/request-error.ts";
 import { commitUnchanged, isTooLarge, operationOf, type Write } from "../key-space/commit.ts";
 import { isStillAt } from "../keys/revisions.ts";
 import { quoted } from "../terminal/go-text.ts";
-import { bytesOf } from "../terminal/text.ts";
 import { ABSENT, type Present } from "./import-plan.ts";
 
 export interface Put {
@@ -28,49 +21,8 @@ export interface GuardedPut extends Put {
   readonly modRevision: number;
 }
 
-/** A part of a value that an import would overwrite. It begins shortly before the first difference. */
-export interface OldPart {
-  readonly from: number;
-  readonly bytes: string;
-}
-
-export interface CheckedPut extends Present {
-  readonly old: OldPart | undefined;
-}
-
-const OLD_PART = { bytes: 200, beforeDifference: 40 };
 /** No key has this revision. */
 const NEVER = -1;
-
-/** Returns what the cluster has for each key, and changes nothing. Rejects if the cluster would refuse a put. */
-export async function checkPuts(
-  connection: Connection,
-  puts: readonly Put[],
-  signal: AbortSignal,
-): Promise<CheckedPut[]> {
-  const writes = puts.map((put) => ({ ...put, seen: 0 }));
-  const parts = await inHalves(writes, async (part) => {
-    const reads = part.map(
-      ({ key }): RequestOp => ({ request: { kind: "requestRange", value: RangeRequest.create({ key }) } }),
-    );
-    const responses = await rehearse(connection, part, signal, { reads });
-    return part.map(({ value }, at) => {
-      const pair = pairIn(responses[at]);
-      const present = presentOf(pair, value);
-      return { ...present, old: pair === undefined || present.isSame ? undefined : oldPartOf(pair.value, value) };
-    });
-  });
-  return parts.flat();
-}
-
-function oldPartOf(old: Uint8Array, wanted: Uint8Array): OldPart {
-  let same = 0;
-  while (same < old.length && old[same] === wanted[same]) same++;
-  let from = Math.max(0, same - OLD_PART.beforeDifference);
-  // The part does not begin within a character of UTF-8.
-  while (from > 0 && from < same && (old[from] as number) >> 6 === 0b10) from++;
-  return { from, bytes: bytesOf(old.subarray(from, from + OLD_PART.bytes)) };
-}
 
 /** Divides the writes into transactions that the cluster accepts, and changes nothing. Rejects if it would refuse a write. */
 export function checkWrites(
@@ -93,12 +45,12 @@ export async function rehearse(
   connection: Connection,
   writes: readonly Write[],
   signal: AbortSignal,
-  { reads = [], guards = [] }: { readonly reads?: RequestOp[]; readonly guards?: readonly Compare[] } = {},
-): Promise<readonly ResponseOp[]> {
+  { guards }: { readonly guards: readonly Compare[] },
+): Promise<void> {
   const compare = [...writes.map(({ key }) => isStillAt(key, NEVER)), ...guards];
-  const request = { compare, success: writes.map(operationOf), failure: reads };
+  const request = { compare, success: writes.map(operationOf) };
   try {
-    return (await connection.call(rpcs.KVTxn, request, { signal, isRepeatable: true })).responses;
+    await connection.call(rpcs.KVTxn, request, { signal, isRepeatable: true });
   } catch (error) {
     throw error instanceof RequestError ? error.with({ mayBeApplied: false }) : error;
   }
@@ -125,11 +77,6 @@ async function inHalves<Item extends Write, Result>(
     const first = await inHalves(writes.slice(0, half), attempt);
     return [...first, ...(await inHalves(writes.slice(half), attempt))];
   }
-}
-
-function pairIn(answer: ResponseOp | undefined): KeyValue | undefined {
-  const row = answer?.response?.kind === "responseRange" ? answer.response.value.kvs[0] : undefined;
-  return row && decode(KeyValue, row);
 }
 
 /** `wanted` is the value in the file, if the file has the key. */

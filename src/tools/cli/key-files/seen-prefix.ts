@@ -106,7 +106,9 @@ export class SeenPrefix {
     };
     const ownKeys = this.keys.keys();
     let own = ownKeys.next().value;
-    await readPairs(this.#question, other, true, (pair) => {
+    // etcd 3.7 returns leases only together with values.
+    const keysOnly = this.#question.withLeased;
+    await readPairs(this.#question, other, keysOnly, (pair) => {
       for (; own !== undefined && own <= pair.key; own = ownKeys.next().value) {
         if (own !== pair.key) compare(own, undefined);
       }
