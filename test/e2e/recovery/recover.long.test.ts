@@ -39,9 +39,14 @@ test("a key of a lease never gets the value of another owner", async () => {
       (pair) => `${Buffer.from(pair?.value ?? [])} ${pair?.lease}`,
     );
 
-  for (const ofEmptyVariable of [["--prefix="], ["--prefix=a", "--to-revision="], ["--prefix=a", "--to-time= "]]) {
+  for (const ofEmptyVariable of [
+    ["--prefix="],
+    ["--prefix=a"],
+    ["--prefix=a/", "--to-revision="],
+    ["--prefix=a/", "--to-time= "],
+  ]) {
     const refused = await run(quorate, [...words.slice(0, 3), ...ofEmptyVariable, "--yes"]);
-    expect(refused).toMatchObject({ stdout: "", stderr: expect.stringMatching(/not empty|give a value/) });
+    expect(refused).toMatchObject({ stdout: "", stderr: expect.stringMatching(/add --any-prefix|give a value/) });
     expect(refused.code).not.toBe(0);
   }
   const { stdout, stderr } = await succeed(quorate, ...words, "--yes");

@@ -96,7 +96,15 @@ test("members that have served alone meet: the highest revision continues, and t
   await readiness(loser, /has continued without this member/);
   const file = `${cluster.directory}/kept.db`;
   await succeed("snapshot", "save", file, "--consistency=s", `--endpoints=${loser.endpoint}`);
-  await succeed("recover", file, "--prefix=only-here", "--overwrite", "--yes", `--endpoints=${winner.endpoint}`);
+  await succeed(
+    "recover",
+    file,
+    "--prefix=only-here",
+    "--any-prefix",
+    "--overwrite",
+    "--yes",
+    `--endpoints=${winner.endpoint}`,
+  );
   expect(await cluster.client(winner).text("only-here")).toBe("1");
 }, 240_000);
 

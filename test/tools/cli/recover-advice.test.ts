@@ -21,6 +21,7 @@ test.each([
   const words = execFileSync("sh", ["-c", `printf '%s\\n' ${commandOf("", { deleted })}`], { encoding: "utf8" });
   expect(words.split("\n").slice(3, -1)).toEqual([
     prefix === "" ? "--all" : `--prefix=${prefix}`,
+    ...(prefix === "/a" ? ["--any-prefix"] : []),
     "--to-revision=7",
     "--only-deleted",
   ]);
@@ -28,7 +29,7 @@ test.each([
 
 test("the command is for the latest deletion of the keys in question", () => {
   const lines = [{ deleted: ["a1"] }, { deleted: ["a2"], revision: 9 }, { deleted: ["b"], put: ["a3"], revision: 10 }];
-  expect(commandOf("a", ...lines)).toContain("--prefix=a2 --to-revision=8 ");
+  expect(commandOf("a", ...lines)).toContain("--prefix=a2 --any-prefix --to-revision=8 ");
   expect(commandOf("a3", ...lines)).toBeUndefined();
   const many = { deleted: ["k1"], moreDeleted: { count: 8, first: "k2", last: "k9" } };
   expect(commandOf("", many)).toContain("--prefix=k ");

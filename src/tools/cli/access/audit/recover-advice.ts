@@ -1,4 +1,5 @@
 import { keyOfText, keyText } from "../../../../api/key-text.ts";
+import { prefixFault } from "../../../../api/prefix-rule.ts";
 import { type AuditQuery, isAskedKey, mayHaveAskedKey, type StoredLine } from "./search.ts";
 
 /**
@@ -11,9 +12,9 @@ export function recoverAdvice(lines: readonly StoredLine[], question: AuditQuery
     if (!isAsked || revision < 2) continue;
     const keys = moreDeleted ? [...deleted, moreDeleted.first, moreDeleted.last] : deleted;
     const count = deleted.length + (moreDeleted?.count ?? 0);
-    const prefix = prefixWord(keys.map(keyOfText).reduce(commonPrefix));
+    const prefix = typablePart(keys.map(keyOfText).reduce(commonPrefix));
     const endsLease = operation.startsWith("Lease");
-    const range = prefix === "''" ? "--all" : `--prefix=${prefix}`;
+    const range = prefix === "" ? "--all" : prefixFlags(prefix);
     const flags = `${range} --to-revision=${revision - 1} --only-deleted${endsLease ? " --without-lease" : ""}`;
     const advice = [
       `To undo the deletion of revision ${revision}, and later deletions with the same prefix:`,
@@ -34,11 +35,13 @@ function commonPrefix(a: string, b: string): string {
   return a.slice(0, length);
 }
 
-/**
- * Quotes a prefix for a shell. It ends before the first unprintable byte or backslash: arguments must be UTF-8, and shells differ
- * in their escapes.
- */
-function prefixWord(prefix: string): string {
+/** Ends a prefix before the first unprintable byte or backslash: arguments must be UTF-8, and shells differ in their escapes. */
+function typablePart(prefix: string): string {
   const [text = ""] = keyText(prefix).split("\\");
-  return /^[\w./:-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
+  return text;
+}
+
+function prefixFlags(text: string): string {
+  const word = /^[\w./:-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
+  return `--prefix=${word}${prefixFault(text) === undefined ? "" : " --any-prefix"}`;
 }

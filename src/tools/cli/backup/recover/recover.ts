@@ -13,6 +13,7 @@ import { latestRevision } from "../../key-space/readable.ts";
 import { isCompacted } from "../../key-space/replay.ts";
 import { applyUndo, isWritten, type Step, stepsOf, type Undo, type UndoProgress } from "../../key-space/undo.ts";
 import { firstLinesOf } from "../../keys/diff.ts";
+import { anyPrefixFlag, checkedPrefix } from "../../keys/range-flags.ts";
 import { confirm } from "../../terminal/confirm.ts";
 import { quoted } from "../../terminal/go-text.ts";
 import { jsonText } from "../../terminal/json.ts";
@@ -38,6 +39,7 @@ export const recover: Command = {
   ],
   flags: [
     flag("prefix", "the keys that begin with this", "text"),
+    anyPrefixFlag,
     flag("all", "all keys, instead of --prefix"),
     ...pointInTimeFlags,
     flag("only-deleted", "only bring back keys that are missing now; later edits stay"),
@@ -53,8 +55,9 @@ export const recover: Command = {
     const [source, ...more] = args;
     if (!source || more.length > 0)
       throw badArguments("recover expects one argument: an archive's URL or a snapshot file");
-    if (flags.bool("all") ? flags.isGiven("prefix") : flags.text("prefix") === "")
-      throw badArguments("recover needs either a --prefix that is not empty, or --all for all keys");
+    if (flags.bool("all") === flags.isGiven("prefix"))
+      throw badArguments("recover needs either --prefix, or --all for all keys");
+    if (flags.isGiven("prefix")) checkedPrefix(flags.text("prefix"), flags, "--prefix");
     await deps.loadStores();
     const range = wireRange({ prefix: flags.text("prefix") });
     const connection = await session.connection;
