@@ -190,7 +190,7 @@ describeConsole("the page Cluster", (stage) => {
     await page.getByRole("button", { name: "Start: member" }).click();
     await dialog.getByLabel("Name of the new member").fill(ODD_NAME);
     await dialog.getByLabel("Client URL").fill(`http://127.0.0.1:${ports.client}`);
-    await dialog.getByLabel("Data directory").fill(join(cluster.directory, "it's $HOME"));
+    await dialog.getByLabel("Data directory").fill(join(cluster.directory, "it's $1"));
     await click(dialog, "Continue");
     await startFrom(dialog, cluster, ODD_NAME, ports);
     await finish(dialog, "Promote…");

@@ -1,6 +1,7 @@
 import { isIP } from "node:net";
 import * as v from "valibot";
-import { isUrl } from "../../../platform/network/is-url.ts";
+import { parseUrl } from "../../../platform/network/is-url.ts";
+import { unexpandedPaths } from "../../../server/config/unexpanded-paths.ts";
 import { bytesOf, shellWord } from "../../cli/terminal/text.ts";
 import type { Setup } from "../../doctor/setup.ts";
 import type { ClusterState, MemberState } from "./state.ts";
@@ -34,14 +35,15 @@ export function mistakeOf(member: NewMember, others: readonly MemberState[]): st
   const { name, peerUrl, clientUrl, dataDir } = member;
   if (name === "") return "Give the new member a name.";
   if (!isListable(name)) return "A name cannot have a comma, an equals sign, control characters, or space at its ends.";
-  if (dataDir.startsWith("~")) return "Write the data directory in full: a member does not know what ~ stands for.";
+  if (unexpandedPaths({ dataDir, walDir: "" }).length > 0)
+    return "Write the data directory in full: a member does not expand ~ or variables.";
   if (INVISIBLE.test(dataDir)) return "The data directory cannot have control characters.";
   for (const [kind, url, port] of [
     ["peer", peerUrl, 2380],
     ["client", clientUrl, 2379],
   ] as const) {
     const [, scheme = "", host, given] = URL_PARTS.exec(url) ?? [];
-    if (!scheme.startsWith("http") || Number(given) > 65_535 || !isUrl(url)) {
+    if (!scheme.startsWith("http") || Number(given) > 65_535 || !parseUrl(url)) {
       return `The ${kind} URL needs a scheme, a host and a port, and no path, as in http://10.0.0.4:${port}.`;
     }
     if (host === "0.0.0.0" || host === "[::]") return `The ${kind} URL must name the machine, which ${host} does not.`;
