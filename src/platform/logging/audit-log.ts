@@ -1,9 +1,11 @@
 import { lstat } from "node:fs/promises";
 import { performance } from "node:perf_hooks";
 import pino from "pino";
+import { nodeDiskUsage } from "../../../storage/disk/disk-usage.ts";
 import { Budget } from "../budget.ts";
 import { type AuditCall, type AuditLine, type AuditOutput, DROPPED_LINES } from "./audit-line.ts";
 import { AuditRepeats } from "./audit-repeats.ts";
+import { fittingFileBytes } from "./audit-size.ts";
 import type { Logger } from "./log.ts";
 import { LogFile } from "./log-file.ts";
 import type { LogRotation } from "./log-rotation.ts";
@@ -19,6 +21,8 @@ const FLUSH_MS = 2_000;
 export interface AuditSettings {
   readonly path: string;
   readonly rotation: LogRotation;
+  /** Whether the files are smaller on a small disk. False if the operator has chosen which old files to keep. */
+  readonly followsDisk: boolean;
 }
 
 /** The file of --audit-log. Lines that it cannot write in time are dropped, and a later line has their number. */
@@ -37,12 +41,24 @@ export class AuditLog implements AuditOutput {
   readonly #repeats = new AuditRepeats((line) => this.#append(line));
 
   /** Rejects if the file cannot be written. */
-  static async open({ path, rotation }: AuditSettings, member: string, log: Logger): Promise<AuditLog> {
+  static async open(
+    { path, rotation, followsDisk }: AuditSettings,
+    member: string,
+    log: Logger,
+    freeBytes = nodeDiskUsage.freeBytes,
+  ): Promise<AuditLog> {
     const report: LogReport = (fields, msg) => log.warn(fields, msg);
     // A link or a device, such as /dev/stdout, must not be renamed. The opening reports why a path cannot be examined.
     const isRotated = (await lstat(path).catch(() => undefined))?.isFile() ?? true;
+    const measure = async (): Promise<number | undefined> => {
+      const bytes = await fittingFileBytes(path, rotation, freeBytes);
+      return bytes === undefined ? undefined : Math.max(CHUNK_BYTES, bytes);
+    };
     try {
-      return new AuditLog(await LogFile.open(path, isRotated ? rotation : undefined, report), member, report);
+      const file = isRotated
+        ? await LogFile.open(path, rotation, report, followsDisk ? measure : undefined)
+        : await LogFile.open(path, undefined, report);
+      return new AuditLog(file, member, report);
     } catch (error) {
       const reason = (error as Error).message;
       throw new Error(`--audit-log: cannot open ${path}: ${reason}. Name a file that this member may write`);

@@ -7,11 +7,17 @@ import type { LogReport, LogTarget } from "./log-writer.ts";
 /** How often the file is looked for. Another program may have removed or renamed it. */
 const CHECK_MS = 1_000;
 
+/** Returns a size at which the file is full even below the size of its rotation. Undefined keeps the previous result. */
+export type FittingBytes = () => Promise<number | undefined>;
+
 /** A log file. It is created again if it was removed or renamed, and replaced by a new one when it is full. */
 export class LogFile implements LogTarget {
   readonly name: string;
   readonly #rotation: LogRotation | undefined;
   readonly #report: LogReport;
+  readonly #measure: FittingBytes | undefined;
+  #fittingBytes = Number.POSITIVE_INFINITY;
+  #hasMeasureFailed = false;
   #file: FileHandle;
   #inode: number;
   #size: number;
@@ -21,17 +27,25 @@ export class LogFile implements LogTarget {
   #tidying: Promise<void> = Promise.resolve();
 
   /** Rejects if the file cannot be written. With rotation, its folder is created. */
-  static async open(path: string, rotation: LogRotation | undefined, report: LogReport): Promise<LogFile> {
+  static async open(
+    path: string,
+    rotation: LogRotation | undefined,
+    report: LogReport,
+    measure?: FittingBytes,
+  ): Promise<LogFile> {
     if (rotation !== undefined) await mkdir(dirname(path), { recursive: true });
     const file = await openToAppend(path);
     const { ino, size } = await file.stat();
-    return new LogFile(path, rotation, report, file, ino, size);
+    const opened = new LogFile(path, rotation, report, measure, file, ino, size);
+    await opened.#fitToDisk();
+    return opened;
   }
 
   private constructor(
     path: string,
     rotation: LogRotation | undefined,
     report: LogReport,
+    measure: FittingBytes | undefined,
     file: FileHandle,
     inode: number,
     size: number,
@@ -39,6 +53,7 @@ export class LogFile implements LogTarget {
     this.name = path;
     this.#rotation = rotation;
     this.#report = report;
+    this.#measure = measure;
     this.#file = file;
     this.#inode = inode;
     this.#size = size;
@@ -67,15 +82,27 @@ export class LogFile implements LogTarget {
       this.#checkedAt = now;
       const found = await stat(this.name).catch(() => undefined);
       if (found?.ino !== this.#inode) await this.#reopen();
+      await this.#fitToDisk();
     }
-    if (this.#rotation !== undefined && this.#size > 0 && this.#size + chunk.length > this.#rotation.maxBytes) {
-      await this.#rotate(this.#rotation);
+    const rotation = this.#rotation;
+    if (rotation && this.#size > 0 && this.#size + chunk.length > Math.min(rotation.maxBytes, this.#fittingBytes)) {
+      await this.#rotate(rotation);
     }
     if (this.#isTorn) await this.#file.appendFile("\n");
     this.#isTorn = true;
     await this.#file.appendFile(chunk);
     this.#isTorn = false;
     this.#size += chunk.length;
+  }
+
+  async #fitToDisk(): Promise<void> {
+    try {
+      this.#fittingBytes = (await this.#measure?.()) ?? this.#fittingBytes;
+    } catch (error) {
+      if (!this.#hasMeasureFailed)
+        this.#report({ output: this.name, error }, "cannot measure the disk of the log file");
+      this.#hasMeasureFailed = true;
+    }
   }
 
   /** Continues with the old file if that fails, because a removed file can still be written. */

@@ -54,7 +54,11 @@ export function auditSettings(flags: FlagReader): AuditSettings | undefined {
   }
   const rotation = rotationOf(flags);
   const isLimited = rotation.maxBackups > 0 || rotation.maxAgeMs > 0;
-  return { path, rotation: isLimited ? rotation : { ...rotation, maxBackups: AUDIT_BACKUPS } };
+  return { path, rotation: isLimited ? rotation : { ...rotation, maxBackups: AUDIT_BACKUPS }, followsDisk: !isLimited };
+}
+
+export function logFilesAmong(outputs: readonly string[]): string[] {
+  return outputs.filter((output) => !STANDARD_OUTPUTS.includes(output) && output !== JOURNAL);
 }
 
 function checkOutputs(outputs: readonly string[]): void {
@@ -67,8 +71,7 @@ function checkOutputs(outputs: readonly string[]): void {
 }
 
 function logRotation(flags: FlagReader, outputs: readonly string[]): LogRotation {
-  const files = outputs.filter((output) => !STANDARD_OUTPUTS.includes(output) && output !== JOURNAL);
-  if (files.length !== 1) {
+  if (logFilesAmong(outputs).length !== 1) {
     throw new ConfigError("--log-outputs requires a single file path when --enable-log-rotation is set");
   }
   return rotationOf(flags);

@@ -34,7 +34,7 @@ afterEach(() => rmSync(folder, { recursive: true }));
 
 const ROTATION = { maxBytes: 100 << 20, maxAgeMs: 0, maxBackups: 10, isLocalTime: false, isCompressed: false };
 const open = (changes: Partial<LogRotation> = {}) =>
-  AuditLog.open({ path, rotation: { ...ROTATION, ...changes } }, "m1", silent);
+  AuditLog.open({ path, rotation: { ...ROTATION, ...changes }, followsDisk: true }, "m1", silent);
 
 const run = (...words: string[]) => typed(["audit", ...words]);
 
@@ -152,6 +152,35 @@ test("old files are limited unless the operator has set a limit", () => {
   expect(configOf({ "audit-log": "a" }).auditLog?.rotation).toEqual(ROTATION);
   const { auditLog } = configOf({ "audit-log": "a", "log-rotation-config-json": '{"maxage":1}' });
   expect(auditLog?.rotation).toMatchObject({ maxBackups: 0, maxAgeMs: 86_400_000 });
+  expect([configOf({ "audit-log": "a" }).auditLog?.followsDisk, auditLog?.followsDisk]).toEqual([true, false]);
+});
+
+const MIB = 2 ** 20;
+const usedBytes = (): number =>
+  readdirSync(folder).reduce(
+    (sum, name) => sum + (statSync(join(folder, name), { throwIfNoEntry: false })?.size ?? 0),
+    0,
+  );
+
+/** Starts a log on a disk that has this much space for it, and writes to it. */
+async function writeMib(mib: number, spaceBytes: number): Promise<void> {
+  const freeBytes = async () => Math.max(0, spaceBytes - usedBytes());
+  const log = await AuditLog.open({ path, rotation: ROTATION, followsDisk: true }, "m1", silent, freeBytes);
+  for (let i = 0; i < 4 * mib; i++) {
+    log.writePut({ user: "root", address: "10.0.0.7:5", operation: "Put" }, i, "k".repeat(MIB / 4));
+    await log.flush();
+  }
+  await log.close();
+}
+
+test("the files take a quarter of a small disk, and a brief lack of space does not erase them", async () => {
+  await writeMib(24, 64 * MIB);
+  const before = usedBytes();
+  expect(before).toBeGreaterThan(12 * MIB);
+  expect(before).toBeLessThanOrEqual(16 * MIB);
+  await writeMib(0.5, 0);
+  await writeMib(0.5, usedBytes() + 4_096);
+  expect(usedBytes()).toBeGreaterThan(before - 2 * MIB);
 });
 
 test("a flood of different denials is counted, and does not push out a change", async () => {
