@@ -9,8 +9,10 @@ export interface ReportedProblem<Kind extends string = string> {
   readonly text: string;
 }
 
-export const ERROR_KINDS = ["out-of-memory", "resigned"] as const;
+export const ERROR_KINDS = ["out-of-memory", "resigned", "full-disk"] as const;
 export type ErrorKind = (typeof ERROR_KINDS)[number];
+
+export const FULL_DISK_TEXT = "the disk of this member is full";
 
 export type StallCause = "no leader" | "disk" | "full disk" | "link" | "behind" | "backlog" | "no commit";
 

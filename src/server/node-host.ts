@@ -28,6 +28,7 @@ import type { TokenSigner } from "../platform/token-signer.ts";
 import { ThreadedArchive } from "./archive/thread/threaded-archive.ts";
 import { MemberPorts } from "./client-port/member-ports.ts";
 import { withCertificateMetrics } from "./client-port/metrics/certificate-metrics.ts";
+import { withDiskMetrics } from "./client-port/metrics/disk-metrics.ts";
 import { withMemoryMetrics } from "./client-port/metrics/memory-metrics.ts";
 import type { ReadMetrics } from "./client-port/metrics/process-metrics.ts";
 import { readIdentities } from "./config/archive.ts";
@@ -36,6 +37,7 @@ import type { RegistryConfig } from "./config/discovery.ts";
 import { ConfigError } from "./config/flag-values.ts";
 import { sharedSettings } from "./config/shared-settings.ts";
 import { DataWatch } from "./datadir/files/data-watch.ts";
+import { measureDiskUse } from "./datadir/files/disk-use.ts";
 import { FullDisk } from "./datadir/files/full-disk.ts";
 import { EntryDeaths } from "./datadir/start/entry-deaths.ts";
 import { nextStartCheck } from "./datadir/start/next-start.ts";
@@ -100,7 +102,8 @@ export async function createNodeHost(
   /** Only the store that was opened last serves reads. */
   let store: Backend | undefined;
   const certificates = clients ? [clients, peers] : [peers];
-  const processMetrics = withCertificateMetrics(withMemoryMetrics(ofProcess, pressure, limits), certificates);
+  const withFiles = withDiskMetrics(ofProcess, () => measureDiskUse(config), log);
+  const processMetrics = withCertificateMetrics(withMemoryMetrics(withFiles, pressure, limits), certificates);
   const maxConnections = { clients: room.clients - forMetrics, metrics: forMetrics };
   const common = { env, logger: log, auditLog };
   let describe: (() => Source) | undefined;

@@ -29,6 +29,12 @@ export const nodeDiskUsage: DiskUsage = {
   },
 };
 
+/** Returns the space that all files take on the disk of the directory. */
+export async function usedDiskBytes(directory: string): Promise<number> {
+  const stats = await statfs(directory);
+  return (stats.blocks - stats.bfree) * (await blockBytes(directory, stats));
+}
+
 /** The type that Linux reports for FUSE and virtiofs. */
 const FUSE = 0x6573_5546;
 const EXT4 = 0xef53;

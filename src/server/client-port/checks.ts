@@ -32,6 +32,7 @@ export function createHealthChecks(server: Server, observer: Observer) {
     const own = cluster.member(server.memberId);
     if (own?.role === "learner") throw new Error("not supported for learner");
   };
+  const fullDisk = (): string | undefined => server.problems().find(({ kind }) => kind === "full-disk")?.text;
   const counted = (type: CheckCounts["type"], checks: Readonly<Record<string, Check>>): ReadonlyMap<string, Check> =>
     new Map(Object.entries(checks).map(([name, check]) => [name, countedCheck(check, observer.checkOf(type, name))]));
   return {
@@ -42,6 +43,8 @@ export function createHealthChecks(server: Server, observer: Observer) {
       linearizable_read: linearizableRead,
       non_learner: nonLearner,
     }),
+    /** Like the alarm NOSPACE, this does not fail /readyz. A balancer would also stop the reads, and all members may be full. */
+    fullDisk,
     /** The check for /health. Returns the first problem as text, or "" if the member is healthy. */
     async health(options: HealthOptions, limits: CallLimits): Promise<string> {
       const problem = await problemOf(options, limits);
@@ -52,10 +55,13 @@ export function createHealthChecks(server: Server, observer: Observer) {
   };
 
   async function problemOf({ serializable, exclude }: HealthOptions, limits: CallLimits): Promise<string> {
+    // Liveness probes exclude NOSPACE, and a member cannot start again on a full disk.
+    const disk = exclude.has("NOSPACE") ? undefined : fullDisk();
     for (const { alarm } of alarms.list(AlarmType.NONE, server.memberId)) {
       const name = alarmName(alarm);
-      if (!exclude.has(name)) return `ALARM ${name}`;
+      if (!exclude.has(name)) return disk === undefined ? `ALARM ${name}` : `ALARM ${name}: ${disk}`;
     }
+    if (disk !== undefined) return `NOSPACE: ${disk}`;
     if (!serializable && server.status().leader === 0n) return "RAFT NO LEADER";
     try {
       await (serializable ? serializableRead(limits) : linearizableRead(limits));

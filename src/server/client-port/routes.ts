@@ -147,7 +147,7 @@ function buildRoutes(
     const all = checks[type];
     routes.set(root, (query, limits) => {
       const included = [...all].filter(([name]) => !query.getAll("exclude").includes(name));
-      return runChecks(root, included, query, limits, quietLog);
+      return runChecks(root, included, query, limits, quietLog, type === "readyz" ? checks.fullDisk() : undefined);
     });
     for (const [name, check] of all) {
       const path = `${root}/${name}`;
@@ -163,6 +163,7 @@ async function runChecks(
   query: URLSearchParams,
   limits: CallLimits,
   quietLog: QuietLog,
+  warning?: string,
 ): Promise<PlainAnswer> {
   let failed = false;
   const lines = await Promise.all(
@@ -176,7 +177,7 @@ async function runChecks(
       }
     }),
   );
-  const report = lines.join("");
+  const report = lines.join("") + (warning === undefined ? "" : `[!]${warning}\n`);
   if (failed) {
     quietLog.warn({ path, reason: report }, "health check failed");
     // Like etcd, which sends the report as an error page with an additional line break.

@@ -1,4 +1,4 @@
-import type { ErrorKind, ReportedProblem } from "../../api/condition.ts";
+import { type ErrorKind, FULL_DISK_TEXT, type ReportedProblem } from "../../api/condition.ts";
 import { errors } from "../../api/errors.ts";
 import type { Replicator } from "../replication/replicator.ts";
 import type { Resignation } from "./cluster/resignation.ts";
@@ -39,11 +39,12 @@ export function statusOf(replicator: Replicator, upkeep: Upkeep, resignation: Re
 }
 
 export function problemsOf(
-  { quota: { memoryShortage } }: Upkeep,
+  { quota: { memoryShortage }, disk }: Upkeep,
   { reason }: Resignation,
 ): ReportedProblem<ErrorKind>[] {
   const problems: ReportedProblem<ErrorKind>[] = [];
   if (memoryShortage !== undefined) problems.push({ kind: "out-of-memory", text: memoryShortage });
+  if (disk.isFull) problems.push({ kind: "full-disk", text: FULL_DISK_TEXT });
   if (reason !== undefined) problems.push({ kind: "resigned", text: reason });
   return problems;
 }

@@ -45,6 +45,6 @@ export function errorKindInText(text: string): ErrorKind | undefined {
 
 /** Reads the body of /health, which names at most one alarm. */
 export function alarmsInHealth(body: string): Alarm[] {
-  const [, type] = /"ALARM (\w+)"/.exec(body) ?? [];
+  const [, type] = /"ALARM (\w+)[":]/.exec(body) ?? [];
   return type === undefined ? [] : [{ type, memberId: undefined }];
 }

@@ -32,6 +32,8 @@ export interface Vitals {
   /** The member's own verdict. etcd tells neither this nor `stalledPeers`. */
   readonly hindrance?: Stall | undefined;
   readonly stalledPeers?: readonly string[] | undefined;
+  /** A write of the member waits for room. The member may still serve reads. */
+  readonly isDiskFull?: boolean | undefined;
   readonly movedTo?: Condition["movedTo"];
   /** The member knows a leader, but has not completed a linearizable read. */
   readonly failsReads?: boolean | undefined;
@@ -69,6 +71,7 @@ export function vitalsOf(
     state,
     hasLostData,
     hindrance: condition?.hindrance,
+    isDiskFull: condition?.errors?.some(({ kind }) => kind === "full-disk"),
     stalledPeers: condition?.stalledPeers,
     movedTo: condition?.movedTo,
     quota: quota > 0 ? quota : undefined,

@@ -122,6 +122,18 @@ describe("/livez and /readyz", () => {
     expect((await get("/readyz/non_learner")).body).toBe("[-]non_learner failed: not supported for learner\n\n");
   });
 
+  it("name a full disk, which fails only /health", async () => {
+    const text = "the disk of this member is full";
+    fake.problems = [{ kind: "full-disk", text }];
+    expect(await get("/health")).toMatchObject({ status: 503, body: expect.stringContaining(`"NOSPACE: ${text}"`) });
+    expect(await get("/readyz?verbose")).toMatchObject({ status: 200, body: expect.stringContaining(text) });
+    expect(await get("/readyz")).toMatchObject({ status: 200, body: "ok\n" });
+    activate(AlarmType.NOSPACE);
+    expect((await get("/health")).body).toContain(`"ALARM NOSPACE: ${text}"`);
+    expect(await get("/health?exclude=NOSPACE&serializable=true")).toMatchObject({ status: 200 });
+    expect(await get("/livez")).toMatchObject({ status: 200 });
+  });
+
   it("serve single checks; unknown ones are not found", async () => {
     expect(await get("/readyz/serializable_read")).toMatchObject({ status: 200, body: "ok\n" });
     expect((await get("/livez/serializable_read?verbose")).body).toBe("[+]serializable_read ok\nok\n");

@@ -29,6 +29,7 @@ export class FakeServer {
     { id: MEMBER_ID, name: "one", peerURLs: ["http://p1"], clientURLs: ["http://c1"], role: "voter" },
   ];
   version: string | undefined = "3.6.0";
+  problems: ReturnType<Server["problems"]> = [];
   barrierError: ApiError | undefined;
   proposeError: ApiError | undefined;
   isCorrupt = false;
@@ -126,7 +127,7 @@ export class FakeServer {
       },
       withdrawn: new AbortController().signal,
       status: () => this.status,
-      problems: notAsked,
+      problems: () => this.problems,
       measure: notAsked,
       replicaLagMs: () => undefined,
       onLeaderChange: (callback) => {

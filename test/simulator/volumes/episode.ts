@@ -1,7 +1,9 @@
 /** One visit of the neighbours, and the rules for it. They follow from the plan, and not from what the members measure. */
-import { AlarmType } from "../../../proto/generated/etcdserverpb.ts";
+import { AlarmType, PutRequest } from "../../../proto/generated/etcdserverpb.ts";
 import { must } from "../../../raft/assert.ts";
 import { majority } from "../../../raft/quorum.ts";
+import { PATIENT } from "../../../src/api/call-limits.ts";
+import { ApiError, errors } from "../../../src/api/errors.ts";
 import type { Pod } from "../joining/fleet.ts";
 import { converge, type Stage, until, writeAt } from "../joining/stage.ts";
 import { type Episode, FULL_BYTES, ROOMY_BYTES } from "./plan.ts";
@@ -12,6 +14,7 @@ export const CHECKS = {
   besideSilence: "volumes: the same beside a silent voter",
   served: "volumes: writes beside a full member",
   alarmed: "volumes: an alarm without a majority with room",
+  refused: "volumes: NOSPACE without a majority that can write",
   recovered: "volumes: writes after room has returned",
 } as const;
 
@@ -63,6 +66,10 @@ export async function playEpisode(stage: Stage, volumes: readonly Volume[], epis
     await until(stage, "the alarm NOSPACE is active", () => voters.some((pod) => alarmsAt(pod) > 0));
     checked.add(CHECKS.alarmed);
   }
+  if (!isBrief && fault === undefined && !isMajority(voters.filter((pod) => leftOf(pod) > 0))) {
+    for (const pod of voters) await until(stage, `${pod.name} refuses a put with NOSPACE`, () => refusesPut(pod));
+    checked.add(CHECKS.refused);
+  }
 
   world.note("world", "the neighbours leave");
   for (const volume of volumes) volume.release();
@@ -112,6 +119,16 @@ function silence({ fleet, network }: Stage, pod: Pod, isDown: boolean): () => vo
   };
   links("cut");
   return () => links("mend");
+}
+
+async function refusesPut({ process }: Pod): Promise<boolean> {
+  try {
+    await process?.server?.propose({ put: PutRequest.create({ key: "history" }) }, PATIENT);
+    return false;
+  } catch (error) {
+    if (!(error instanceof ApiError)) throw error;
+    return error === errors.noSpace;
+  }
 }
 
 function isLeader({ process }: Pod): boolean {

@@ -27,6 +27,8 @@ const ONE_TIGHT = planOf([[0], [1], [2]], [24 * MIB + 40_000]);
 const BESIDE_SILENCE = planOf([[0], [1], [2]], [MIB], { member: 1, kind: "down" });
 const FULL_REPLICA = planOf([[3], [0], [1], [2]], [MIB]);
 const TWO_FULL = planOf([[0, 1], [2]], [MIB]);
+const TWO_WITHOUT_A_BYTE = planOf([[0, 1], [2]], [0]);
+const ALL_WITHOUT_A_BYTE = planOf([[0, 1, 2]], [0]);
 
 test.each<[string, VolumePlan, string]>([
   ["a full voter does not stop the others", ONE_FULL, CHECKS.served],
@@ -34,6 +36,8 @@ test.each<[string, VolumePlan, string]>([
   ["a voter that is down is not full", BESIDE_SILENCE, CHECKS.besideSilence],
   ["a full replica decides nothing", FULL_REPLICA, CHECKS.undisturbed],
   ["two voters on one full volume raise the alarm, and clear it", TWO_FULL, CHECKS.alarmed],
+  ["a voter with room refuses writes beside two that cannot write", TWO_WITHOUT_A_BYTE, CHECKS.refused],
+  ["voters that cannot write an alarm refuse writes", ALL_WITHOUT_A_BYTE, CHECKS.refused],
 ])("%s", async (_, plan, check) => {
   expect(passing(await simulator.runVolumes("1", {}, plan)).checked).toHaveProperty([check]);
 });

@@ -171,7 +171,9 @@ test("the small disk of one member is no reason to compact the history of all", 
   const { problems } = diagnose({
     changed: { a: { metrics, vitals: vitalsOf("a", NOW, { sizeInUse: 9e8, quota: 1e9 }) } },
   });
-  expect(problems).toMatchObject([{ kind: "quota-nearly-full", nextStep: "Give the disk of m1 more free space." }]);
+  expect(problems).toMatchObject([
+    { kind: "quota-nearly-full", nextStep: expect.stringContaining("disk of m1 more free space") },
+  ]);
   expect(problems[0]?.ifIgnored).toContain("there is no alarm");
   expect(problems[0]?.command).toBeUndefined();
 });

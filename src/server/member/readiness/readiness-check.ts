@@ -2,7 +2,7 @@ import { hasSilentLeader } from "../../../../raft/election.ts";
 import { NONE, type SoftState } from "../../../../raft/types.ts";
 import { hasRun } from "../../../../storage/stored-json.ts";
 import type { CallLimits } from "../../../api/call-limits.ts";
-import type { Stall, StallCause } from "../../../api/condition.ts";
+import { FULL_DISK_TEXT, type Stall, type StallCause } from "../../../api/condition.ts";
 import { DATA_LOST } from "../../../api/data-lost.ts";
 import { CannotServe, errors, SentAway } from "../../../api/errors.ts";
 import { hexId } from "../../../api/ids.ts";
@@ -25,7 +25,7 @@ export const STUCK_AFTER = 2.5;
 const TEXTS: Record<StallCause, string> = {
   "no leader": "no leader",
   disk: "the disk of this member is too slow",
-  "full disk": "the disk of this member is full",
+  "full disk": FULL_DISK_TEXT,
   behind: "this member hears its leader, but does not get its entries or answers in time",
   backlog: "this member applies entries more slowly than they arrive",
   link: "the link between this member and its leader drops large packets",

@@ -5,15 +5,21 @@ import { count, objectOf, parseAs } from "../../../platform/schemas.ts";
 import type { Limits } from "../../config/limits.ts";
 import { answerIn, type Outcome, type Question } from "../../peer/question.ts";
 import type { Replicator } from "../../replication/replicator.ts";
-import { StoreCapacity } from "./store-capacity.ts";
+import { LASTING_MS, StoreCapacity } from "./store-capacity.ts";
 
 export interface CapacityAnswer {
   readonly member: string;
   /** The size of the store that fits on the disk. Absent if that is unknown. */
   readonly bytes?: number | undefined;
+  /** See DiskQuota.isFull. */
+  readonly isFull?: boolean | undefined;
 }
 
-const answerSchema = objectOf<CapacityAnswer>({ member: v.string(), bytes: v.optional(count) });
+const answerSchema = objectOf<CapacityAnswer>({
+  member: v.string(),
+  bytes: v.optional(count),
+  isFull: v.optional(v.boolean()),
+});
 
 /** Members of etcd do not have this route. */
 export const CAPACITY: Question<CapacityAnswer> = {
@@ -33,6 +39,10 @@ export interface DiskQuotaDeps extends Pick<Replicator, "env" | "scope" | "log" 
   readonly storeBytes: () => number;
   /** Undefined if the disk cannot be measured. */
   readonly freeBytes: (() => Promise<number>) | undefined;
+  /** Whether a write of the log or of the store waits for room. */
+  readonly waitsForRoom: () => boolean;
+  /** Whether this member has proposals that are not applied. */
+  readonly hasProposals: () => boolean;
   readonly voters: () => readonly bigint[];
   readonly askCapacity: (id: bigint) => Promise<Outcome<CapacityAnswer>>;
   /** Called repeatedly while the disk of this member is full, and these voters have room. */
@@ -51,6 +61,9 @@ const ROOM_BYTES = 32 << 20;
  *
  * The alarm NOSPACE and a compaction affect all members. So a disk causes them only if no majority of the voters has room, by their
  * own word (`sharedBytes`). Any other member with a full disk hands over the leadership, and waits for room.
+ *
+ * A full disk can block the flush before the alarm, and the entry of the alarm itself. So each member also refuses writes without
+ * an alarm while no majority can write (`isExhausted`).
  */
 export class DiskQuota {
   readonly #deps: DiskQuotaDeps;
@@ -58,15 +71,25 @@ export class DiskQuota {
   readonly #capacity = new StoreCapacity();
   /** The capacities of the voters that have answered the latest question. Infinity for a voter that cannot say. */
   readonly #answers = new Map<bigint, number>();
+  /** The voters whose latest answer says that they are full. */
+  readonly #fullVoters = new Set<bigint>();
   readonly #asking = new Map<bigint, Promise<void>>();
   #measuring: Promise<void> | undefined;
   #updatedStoreBytes = 0;
   #sharedCapacity = Number.POSITIVE_INFINITY;
+  /** When the disk last had room. */
+  #roomAt: number;
+  /** When this member last applied an entry, or had no proposals. */
+  #progressAt: number;
+  #hasApplied = false;
+  #isExhausted = false;
   #logged = { isLimited: false, isOverfull: false, hasFailed: false };
 
   constructor(deps: DiskQuotaDeps) {
     this.#deps = deps;
     this.#configuredBytes = deps.configuredBytes ?? Number.POSITIVE_INFINITY;
+    this.#roomAt = deps.env.now();
+    this.#progressAt = deps.env.now();
   }
 
   /** The configured quota, or what fits on this disk if that is less. The member reports it, and defragments to stay within it. */
@@ -96,11 +119,25 @@ export class DiskQuota {
     return this.#capacity.bytes < this.#configuredBytes;
   }
 
+  /** Whether a write waits for room, and the lack of room has lasted. */
+  get isFull(): boolean {
+    return this.#deps.waitsForRoom() && this.#deps.env.now() - this.#roomAt >= LASTING_MS;
+  }
+
+  /** Whether the voters that are full, by their own word, leave no majority. */
+  get isExhausted(): boolean {
+    return this.#isExhausted;
+  }
+
   /** Measures first, because the member that asks may share this disk, and fill it fast. */
   async answer(): Promise<CapacityAnswer> {
     if (this.#isMeasured) await this.#measure();
     const { bytes } = this.#capacity;
-    return { member: hexId(this.#deps.memberId), ...(bytes <= Number.MAX_SAFE_INTEGER && { bytes }) };
+    return {
+      member: hexId(this.#deps.memberId),
+      ...(bytes <= Number.MAX_SAFE_INTEGER && { bytes }),
+      ...(this.isFull && { isFull: true }),
+    };
   }
 
   start(): void {
@@ -111,7 +148,27 @@ export class DiskQuota {
 
   /** Called after every applied entry. */
   applied(): void {
+    this.#hasApplied = true;
     if (this.#isMeasured && this.#deps.storeBytes() >= this.#updatedStoreBytes + MEASURE_STEP_BYTES) void this.update();
+  }
+
+  /** Called once per heartbeat interval. */
+  ticked(): void {
+    const { env, log, memberId, waitsForRoom, hasProposals } = this.#deps;
+    if (!waitsForRoom() && !this.#capacity.isInReserve) this.#roomAt = env.now();
+    if (this.#hasApplied || !hasProposals()) this.#progressAt = env.now();
+    this.#hasApplied = false;
+    if (!this.#isMeasured) return;
+    const voters = this.#deps.voters();
+    const full = voters.filter((id) => (id === memberId ? this.isFull : this.#fullVoters.has(id)));
+    const isExhausted = full.length > 0 && voters.length - full.length < majority(voters.length);
+    if (isExhausted && !this.#isExhausted) {
+      log.warn(
+        { "full-members": full.map(hexId), advice: "free space on their disks, or enlarge them" },
+        "no majority of the voters has room on its disks; refusing writes",
+      );
+    }
+    this.#isExhausted = isExhausted;
   }
 
   /** Resolves when `sharedBytes` is up to date. Concurrent callers share each step. A slow voter delays no other step. */
@@ -120,8 +177,7 @@ export class DiskQuota {
     if (!this.#isMeasured) return;
     this.#updatedStoreBytes = storeBytes();
     await this.#measure();
-    const fitsTwice = this.#capacity.bytes / 2 >= this.#configuredBytes;
-    if (!fitsTwice) await Promise.all(this.#otherVoters.map((id) => this.#ask(id)));
+    if (this.#needsAnswers) await Promise.all(this.#otherVoters.map((id) => this.#ask(id)));
     else this.#answers.clear();
     if (scope.hasEnded) return;
     this.#giveWayIfFull();
@@ -130,6 +186,14 @@ export class DiskQuota {
 
   get #isMeasured(): boolean {
     return this.#deps.freeBytes !== undefined && this.#deps.configuredBytes !== undefined;
+  }
+
+  /** A member with plenty of room asks only when its writes hang, and then for as long as a voter is full. */
+  get #needsAnswers(): boolean {
+    const { env, limits } = this.#deps;
+    const fitsTwice = this.#capacity.bytes / 2 >= this.#configuredBytes;
+    const hangs = env.now() - this.#progressAt >= limits.quotaCheckMs;
+    return !fitsTwice || hangs || this.#otherVoters.some((id) => this.#fullVoters.has(id));
   }
 
   get #otherVoters(): bigint[] {
@@ -181,6 +245,8 @@ export class DiskQuota {
     if (outcome.kind === "answered" || outcome.kind === "unsupported")
       this.#answers.set(id, answerIn(outcome)?.bytes ?? Number.POSITIVE_INFINITY);
     else this.#answers.delete(id);
+    if (answerIn(outcome)?.isFull) this.#fullVoters.add(id);
+    else this.#fullVoters.delete(id);
     this.#decide();
   }
 

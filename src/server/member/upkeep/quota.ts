@@ -11,7 +11,7 @@ import type { MemoryQuota } from "./memory-quota.ts";
 import type { NospaceAlarm } from "./nospace-alarm.ts";
 
 export interface QuotaDeps extends Pick<Replicator, "env" | "scope" | "log" | "memberId"> {
-  readonly disk: Pick<DiskQuota, "sharedBytes" | "disarmBytes" | "isLimitedByDisk" | "update">;
+  readonly disk: Pick<DiskQuota, "sharedBytes" | "disarmBytes" | "isLimitedByDisk" | "isExhausted" | "update">;
   readonly alarm: NospaceAlarm;
   readonly memory: MemoryQuota;
   /** Size of the store. Includes applied changes that are not flushed. */
@@ -60,10 +60,13 @@ const REMOVAL_CHECK_MS = 20;
  * 4. It reclaims their disk space.
  * 5. With --auto-compaction-before-quota, it compacts the oldest history, and continues with step 2.
  *
- * Its clients wait meanwhile. The other members are not affected.
+ * Its clients wait meanwhile. The other members are not affected. A full disk can block each of these steps, so no client waits
+ * while `disk.isExhausted` is true.
  */
 export class Quota {
   readonly #deps: QuotaDeps;
+  /** Each function fails one call of `waitForRoom`. */
+  readonly #refusals = new Set<(error: unknown) => void>();
   #flushing: Promise<unknown> | undefined;
   #fullUntil = 0;
   /** An alarm that a single large request has caused stays for one interval, so that its client can see it. */
@@ -85,6 +88,10 @@ export class Quota {
 
   /** Whether a command of this cost may be proposed without a flush first. */
   hasRoom(costBytes: number): boolean {
+    return !this.#deps.disk.isExhausted && this.#fits(costBytes);
+  }
+
+  #fits(costBytes: number): boolean {
     const { knownBytes, pendingBytes, memory } = this.#deps;
     return memory.hasRoom && knownBytes() + pendingBytes() + costBytes < this.#quotaBytes;
   }
@@ -95,7 +102,20 @@ export class Quota {
    * still freeing space after the time that a request may take, counted from `since`.
    */
   waitForRoom(costBytes: number, since = this.#deps.env.now()): Promise<void> {
-    return this.#waitUntil(since + this.#deps.requestTimeoutMs, () => this.hasRoom(costBytes), costBytes);
+    if (this.#deps.disk.isExhausted) return Promise.reject(errors.noSpace);
+    return new Promise((resolve, reject) => {
+      this.#refusals.add(reject);
+      this.#waitUntil(since + this.#deps.requestTimeoutMs, () => this.#fits(costBytes), costBytes)
+        .then(resolve, reject)
+        .finally(() => this.#refusals.delete(reject));
+    });
+  }
+
+  /** Called once per heartbeat interval. */
+  ticked(): void {
+    if (!this.#deps.disk.isExhausted) return;
+    for (const refuse of this.#refusals) refuse(errors.noSpace);
+    this.#refusals.clear();
   }
 
   #waitUntil(deadline: number, fits: () => boolean, costBytes = 0): Promise<void> {

@@ -3,7 +3,7 @@ const SPARE_BYTES = 24 << 20;
 /** A defragmentation copies one segment at a time. That is this size, or up to this share of a large store. */
 const SEGMENT = { bytes: 16 << 20, share: 1 / 16 };
 /** Another program may fill the disk only for a moment. A compaction cannot be undone, and an alarm fails writes. */
-const LASTING_MS = 10_000;
+export const LASTING_MS = 10_000;
 /** A write also takes space in the log, and in the files of other members on the same disk. */
 const BYTES_PER_STORED_BYTE = 8;
 
@@ -22,6 +22,11 @@ export class StoreCapacity {
   /** At least 1. Infinity until the free space is known. */
   get bytes(): number {
     return this.#bytes;
+  }
+
+  /** Whether the last measurement has found no more free space than the reserve, however briefly. */
+  get isInReserve(): boolean {
+    return (this.#recent.at(-1)?.bytes ?? Number.POSITIVE_INFINITY) <= this.#storeBytes;
   }
 
   record(at: number, storeBytes: number, freeBytes: number): void {

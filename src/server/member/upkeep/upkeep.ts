@@ -112,6 +112,8 @@ export class Upkeep implements Part {
       configuredBytes: replicator.config.quotaBytes,
       storeBytes: () => replicator.backend.inUseBytes,
       freeBytes: freeBytes && (async () => withRetiredSegments(await freeBytes(), replicator.backend.size())),
+      waitsForRoom: () => replicator.isDiskFull,
+      hasProposals: () => replicator.proposals.bytes > 0,
       voters: () => replicator.machine.confState.voters,
       askCapacity: (id) => ask(replicator, id, CAPACITY),
       onFull: (withRoom) => this.#leaveLeadershipTo(withRoom, transferLeadership),
@@ -197,6 +199,11 @@ export class Upkeep implements Part {
     this.corruptionAlarm.applied();
     this.quota.observe();
     this.historyLimit.observe();
+  }
+
+  ticked(): void {
+    this.disk.ticked();
+    this.quota.ticked();
   }
 
   /** A member that catches up applies entries faster than it removes their history, which would exhaust its heap. */

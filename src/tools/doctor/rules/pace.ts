@@ -1,6 +1,7 @@
 /** Problems of members that run, but too slowly. */
 
 import { WITHOUT_REPLICA } from "../advice.ts";
+import { aboutFiles, hasFullDisk, whatToDelete } from "../disk-files.ts";
 import type { Finding } from "../evidence.ts";
 import { type Answering, commandOf, type Evidence, oldestWithin, type Rule } from "../evidence.ts";
 import { isDisconnected } from "../faults.ts";
@@ -46,18 +47,23 @@ function isHanging({ leader, voters }: Evidence, member: Answering): boolean {
   return hasWork && (now.quorate === undefined ? isHeard === false : isUnfit);
 }
 
-function fullDisk({ voters }: Evidence, { name, vitals, role }: Answering): Finding | undefined {
-  if (vitals.hindrance?.cause !== "full disk") return undefined;
+function fullDisk({ voters, answering, majority }: Evidence, member: Answering): Finding | undefined {
+  if (!hasFullDisk(member)) return undefined;
+  const { name, role } = member;
+  const fullVoters = answering.filter((other) => other.role === "voter" && hasFullDisk(other));
+  const stopsWrites = role === "voter" && voters.length - fullVoters.length < majority;
   return {
     kind: "full-disk",
-    severity: voters.length <= 2 && role === "voter" ? "critical" : "warning",
+    severity: stopsWrites ? "critical" : "warning",
     title: `The disk of ${name} is full`,
-    meaning: "The member waits for room, and continues by itself when there is some.",
+    meaning: `The member waits for room, and continues by itself when there is some.${aboutFiles(member)}`,
     ifIgnored:
       role === "replica"
         ? WITHOUT_REPLICA
-        : "Requests through this member time out. If another member fails, all writes wait for this disk.",
-    nextStep: `Free space on the disk of ${name}, or enlarge it. Delete no file of the member.`,
+        : stopsWrites
+          ? "Puts and new leases fail, because no majority of the voters has room. Other requests may time out."
+          : "Requests through this member time out. If another member fails, all writes wait for this disk.",
+    nextStep: `Free space on the disk of ${name}, or enlarge it. ${whatToDelete(member)}`,
     manual: "limits.md#a-full-disk",
     members: [name],
   };

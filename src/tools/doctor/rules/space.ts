@@ -2,6 +2,7 @@
 
 import { sizeText } from "../../cli/terminal/size-text.ts";
 import { corruptionAdvice, withAdvice } from "../advice.ts";
+import { aboutFiles, hasFullDisk, isStoreLargest, whatToDelete } from "../disk-files.ts";
 import type { Advice, Finding } from "../evidence.ts";
 import { type Answering, commandOf, type Evidence, namesOf, oldestWithin, type Rule } from "../evidence.ts";
 import { configuredQuotaOf, settingOf } from "../setup.ts";
@@ -65,6 +66,9 @@ function compactsBeforeQuota(member: Answering): boolean | undefined {
 const isLimitedByDisk = (member: Answering): boolean =>
   (member.vitals.quota ?? Number.POSITIVE_INFINITY) < (configuredQuotaOf(member) ?? 0);
 
+/** Whether other files have lowered the quota. The history is then not the cause, and dropping it cannot be undone. */
+const isDisplaced = (member: Answering): boolean => isLimitedByDisk(member) && !isStoreLargest(member);
+
 /** Returns a sentence if the member compacts before a quota that its current data nearly fills. */
 function aboutCrowding(member: Answering, quota: "disk" | "memory"): string {
   const used = (quota === "disk" ? shareOf : heapShareOf)(member.vitals);
@@ -87,11 +91,25 @@ function aboutHistory(member: Answering, quota: "disk" | "memory"): string {
     : `${size} With --${SETTING}, the members compact the oldest history before a quota is reached.`;
 }
 
-/** Chooses the remedy by what fills the store. */
+/** Returns sentences that follow one about the used quota. */
+const aboutDisk = (member: Answering): string =>
+  `${isDisplaced(member) ? "" : aboutHistory(member, "disk")}${isLimitedByDisk(member) ? aboutFiles(member) : ""}`;
+
+const freeDisk = (member: Answering): string =>
+  `Give the disk of ${member.name} more free space. ${whatToDelete(member)}`;
+
+/** Chooses the remedy by what fills the disk or the store. `more` clears an alarm. */
 function makeRoom(evidence: Evidence, member: Answering, ...more: string[]): Advice {
   const { vitals } = member;
-  const needsDisk = isLimitedByDisk(member) && shareOf(vitals) > heapShareOf(vitals);
-  const enlargeDisk = `give the disk of ${member.name} more free space`;
+  if (isLimitedByDisk(member) && shareOf(vitals) > heapShareOf(vitals)) {
+    const shrink =
+      "If the disk cannot grow, make the store smaller. `quorate space` shows which keys and how much history it has.";
+    const texts = [
+      ...(isStoreLargest(member) ? [shrink] : []),
+      ...(more.length > 0 ? ["Run the doctor again. A member that has room clears its own alarm."] : []),
+    ];
+    return { nextStep: freeDisk(member), laterSteps: texts.map((text) => ({ text })) };
+  }
   const revision = revisionOf(evidence);
   const last = more.length > 0 ? ", and clear the alarm" : "";
   const blocks =
@@ -107,7 +125,7 @@ function makeRoom(evidence: Evidence, member: Answering, ...more: string[]): Adv
       nextStep: `There is no history to drop. Delete keys that are not needed, and run the doctor again.`,
       laterSteps: [
         {
-          text: `If all keys are needed, ${needsDisk ? enlargeDisk : "restart the members with a higher limit"}${last}.`,
+          text: `If all keys are needed, restart the members with a higher limit${last}.`,
         },
       ],
     };
@@ -116,7 +134,7 @@ function makeRoom(evidence: Evidence, member: Answering, ...more: string[]): Adv
     nextStep: `Compact the history.${blocks} This drops all earlier revisions for good, and frees their space${more.length > 0 ? " and clears the alarm" : ""}:`,
     laterSteps: [
       {
-        text: `If you need the history, or if that frees too little, delete keys, or ${needsDisk ? enlargeDisk : "raise the limit"}.`,
+        text: "If you need the history, or if that frees too little, delete keys, or raise the limit.",
       },
     ],
     command: [compaction(evidence, revision), defrag(evidence), ...more].join(" && "),
@@ -152,7 +170,7 @@ function noSpace(evidence: Evidence): Finding | undefined {
     title: `The cluster refuses writes: the alarm NOSPACE is active${members.length > 0 ? ` for ${listed(members)}` : ""}`,
     meaning:
       short === undefined
-        ? `${name} uses ${sizeText(usedOf(vitals))}${ofQuota}.${hasRoom ? "" : aboutHistory(fullest, "disk")}`
+        ? `${name} uses ${sizeText(usedOf(vitals))}${ofQuota}.${hasRoom ? "" : aboutDisk(fullest)}`
         : `${name} is out of memory for keys, not of disk space. Its limit is --max-old-space-size in NODE_OPTIONS.${heapOf(vitals) > 0 ? ` Keys, history and leases take ${sizeText(heapOf(vitals))}.` : ""}${aboutHistory(fullest, "memory")}`,
     ifIgnored: "Puts and new leases fail. Reads, deletes and compactions work.",
     ...(hasRoom
@@ -165,7 +183,8 @@ function noSpace(evidence: Evidence): Finding | undefined {
 
 function nearlyFull(evidence: Evidence): Finding | undefined {
   const full = above(evidence, shareOf, NEARLY_FULL);
-  const [worst] = full;
+  // A disk that is full has its own finding.
+  const worst = full.find((member) => !hasFullDisk(member));
   if (worst === undefined) return undefined;
   const { name, vitals } = worst;
   const limit = isLimitedByDisk(worst) ? "what fits on its disk" : "--quota-backend-bytes";
@@ -185,14 +204,14 @@ function nearlyFull(evidence: Evidence): Finding | undefined {
   if (full.every(isLimitedByDisk) && otherVoters >= evidence.majority) {
     return {
       ...finding,
-      meaning: uses,
+      meaning: `${uses}${aboutFiles(worst)}`,
       ifIgnored: `At 100 %, there is no alarm. ${name} falls behind when its disk is full, and the others continue.${when}`,
-      nextStep: `Give the disk of ${name} more free space.`,
+      nextStep: freeDisk(worst),
     };
   }
   return {
     ...finding,
-    meaning: `${uses}${aboutHistory(worst, "disk")}${aboutCrowding(worst, "disk")}`,
+    meaning: `${uses}${aboutDisk(worst)}${aboutCrowding(worst, "disk")}`,
     ifIgnored: `${refusedWrites(full)}${when}`,
     ...makeRoom(evidence, worst),
   };
@@ -215,7 +234,8 @@ function memoryNearlyFull(evidence: Evidence): Finding | undefined {
 }
 
 function neverCompacted(evidence: Evidence): Finding | undefined {
-  const vitals = above(evidence, ({ measured, revision }) => (measured ? revision : 0), 1)[0]?.vitals;
+  const members = above(evidence, ({ measured, revision }) => (measured ? revision : 0), 1);
+  const vitals = members.find((member) => !isDisplaced(member) && !hasFullDisk(member))?.vitals;
   if (vitals?.measured === undefined || vitals.measured.compactRevision > 0) return undefined;
   if (evidence.answering.some(compactsBeforeQuota)) return undefined;
   const { revision, measured } = vitals;

@@ -48,7 +48,9 @@ let note: NospaceNote;
 /** The space for the store and all that is free. Undefined if the disk cannot be measured. */
 let volume: number | Error | undefined;
 /** What the other voters answer about their disks. */
-let peers: (number | "unsupported" | "silent" | "unmeasured")[];
+let peers: (number | "unsupported" | "silent" | "unmeasured" | "full")[];
+/** Whether a write waits for room. A flush does not end then. */
+let waitsForRoom: boolean;
 let isVoter: boolean;
 let successors: readonly bigint[];
 let diskQuota: DiskQuota;
@@ -58,6 +60,7 @@ let hasSnapshot: boolean;
 function answerOf(peer: (typeof peers)[number] | undefined): Outcome<CapacityAnswer> {
   if (peer === "silent") return { kind: peer, error: new Error("timeout") as PeerCallError };
   if (peer === "unsupported") return { kind: peer, response: { status: 404, headers: {}, body: Buffer.alloc(0) } };
+  if (peer === "full") return { kind: "answered", answer: { member: "", bytes: 1, isFull: true } };
   return { kind: "answered", answer: { member: "", bytes: peer === "unmeasured" ? undefined : peer } };
 }
 
@@ -95,6 +98,8 @@ function open(quotaBytes: number | undefined, autoDisarm?: boolean): Quota {
     configuredBytes: quotaBytes,
     storeBytes: () => disk,
     freeBytes: volume === undefined ? undefined : freeBytes,
+    waitsForRoom: () => waitsForRoom,
+    hasProposals: () => pending > 0,
     voters: () => [...(isVoter ? [ID] : []), ...peers.map((_, i) => BigInt(i))],
     askCapacity: async (id) => answerOf(peers[Number(id)]),
     onFull: (others) => {
@@ -116,6 +121,7 @@ function open(quotaBytes: number | undefined, autoDisarm?: boolean): Quota {
     flushed: async () => {
       asked.push("flush");
       if (flushFailure !== undefined) throw flushFailure;
+      while (waitsForRoom) await scope.sleep(100);
       known = disk;
     },
     caughtUp: () => caughtUp(),
@@ -157,6 +163,7 @@ beforeEach(async () => {
   makeRoom = async () => false;
   volume = undefined;
   peers = [];
+  waitsForRoom = false;
   isVoter = true;
   successors = [];
   obstacle = undefined;
@@ -689,6 +696,78 @@ describe("a disk that is smaller than the quota", () => {
     await openOn(512, 480);
     await growTo(480);
     expect(alarmChanges()).toEqual([RAISE]);
+  });
+
+  describe("and has no free byte", () => {
+    async function openTicking(): Promise<Quota> {
+      const quota = await openOn(10_000, 100);
+      scope.every(100, () => {
+        diskQuota.ticked();
+        quota.ticked();
+      });
+      return quota;
+    }
+
+    function setFull(isFull: boolean): void {
+      volume = isFull ? disk : 10_000 * MIB;
+      waitsForRoom = isFull;
+    }
+
+    test("refuses writes at once while the flush waits, and takes them when there is room", async () => {
+      const quota = await openTicking();
+      setFull(true);
+      await env.advance(12_000);
+      expect([diskQuota.isFull, quota.hasRoom(1)]).toEqual([true, false]);
+      await expect(quota.waitForRoom(1)).rejects.toBe(errors.noSpace);
+      setFull(false);
+      await env.advance(2_000);
+      expect([diskQuota.isFull, quota.hasRoom(1), alarmChanges()]).toEqual([false, true, []]);
+    });
+
+    test("refuses a write that already waits, if the first flush comes long after the disk has filled", async () => {
+      const quota = await openTicking();
+      volume = disk;
+      await env.advance(60_000);
+      waitsForRoom = true;
+      const outcome = quota.waitForRoom(1).catch((error: unknown) => error);
+      await env.advance(100);
+      expect(await outcome).toBe(errors.noSpace);
+    });
+
+    test("refuses nothing for a fault of four seconds", async () => {
+      const quota = await openTicking();
+      setFull(true);
+      await env.advance(4_000);
+      expect([diskQuota.isFull, quota.hasRoom(1)]).toEqual([false, true]);
+    });
+
+    test.each<[typeof peers, boolean]>([
+      [[QUOTA, QUOTA], true],
+      [[QUOTA, "silent"], true],
+      [["unsupported", "unsupported"], true],
+      [[QUOTA, "full"], false],
+    ])("beside %j, it takes writes: %s", async (others, takesWrites) => {
+      peers = others;
+      const quota = await openTicking();
+      setFull(true);
+      await env.advance(12_000);
+      expect([diskQuota.isFull, quota.hasRoom(1)]).toEqual([true, takesWrites]);
+    });
+
+    test("a member with room refuses writes when they hang, until the full majority has room", async () => {
+      const quota = await openTicking();
+      peers = ["full", "full"];
+      await env.advance(5_000);
+      expect(quota.hasRoom(1)).toBe(true);
+      pending = 1;
+      await env.advance(3_000);
+      pending = 0;
+      await env.advance(3_000);
+      await expect(quota.waitForRoom(1)).rejects.toBe(errors.noSpace);
+      peers = ["full", QUOTA];
+      await env.advance(2_000);
+      expect([quota.hasRoom(1), alarmChanges()]).toEqual([true, []]);
+    });
   });
 
   test("the configured quota raises the alarm, whatever the others have", async () => {
