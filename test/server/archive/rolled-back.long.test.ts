@@ -71,9 +71,8 @@ test("lag and a power cut hold no member back, and a roll-back of all disks wait
   expect(await restore(m2)).toMatchObject({ code: 0 });
   m2.start();
   await m1.kill();
-  expect(await run(quorate, ["heal", ...m1.flags, "--discard-own-data"], { timeoutMs: 120_000 })).toMatchObject({
-    code: 0,
-  });
+  const healed = await run(quorate, ["heal", ...m1.flags, "--discard-own-data"], { timeoutMs: 120_000 });
+  expect(healed.code, healed.stderr).toBe(0);
   m1.start();
   await expectKey(m2, m1);
   expect(await cluster.client(m2).text("late")).toBe("value");
