@@ -202,7 +202,7 @@ function isLaterBranch(holder: Holder, cluster: Source): boolean {
  * the first advice must not give up the older data for it.
  */
 export function isBootstrapBeside(source: Source, other: Source): boolean {
-  const { timeline, extent, name } = source;
+  const { timeline, extent, memberId } = source;
   if (timeline?.origin !== "founded" || extent === undefined || other.extent === undefined) return false;
   if (isSameTimeline(source, other) || [other.timeline?.parent, other.birth?.source].includes(timeline.id))
     return false;
@@ -216,6 +216,8 @@ export function isBootstrapBeside(source: Source, other: Source): boolean {
   if (members === undefined || source.members === undefined) return isHigher;
   const votersIn = (list: readonly ListedMember[]): number => list.filter(({ isVoter }) => isVoter).length;
   const lead = votersIn(members) - votersIn(source.members);
+  // `quorate inspect` names a source by its directory.
+  const name = source.members.find(({ id }) => id === memberId)?.name || source.name;
   const isInPlace = source.missesMembers || members.some((member) => [name, ""].includes(member.name));
   // A backup may list members that its cluster has removed since.
   return isInPlace && ((lead > 0 && !standsIn) || (lead >= 0 && isHigher));
