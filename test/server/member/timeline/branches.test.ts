@@ -140,19 +140,22 @@ test("a member whose last entries are damaged still takes a snapshot", () =>
     },
   ));
 
-test("a majority that a forced cluster has given up elects no leader beside it", () =>
+test("a majority that a forced cluster has given up yields if it starts beside it, and stays out", () =>
   play([INITIAL_MEMBERS], async (hosts, stage) => {
     const [forced, ...old] = hosts;
     for (const host of hosts) host.start();
     for (const host of hosts) await host.serves();
     await expectKeptBranch(hosts, forced, 0);
     for (const host of old) host.start();
-    await old[0].logs("has another history");
-    await stage.sleep(10_000);
-    expect(old[0].logged + old[1].logged).not.toContain("elected leader");
+    const expectWithdrawal = async (): Promise<void> => {
+      for (const host of old) await host.logs(WITHDRAWS);
+      await stage.sleep(10_000);
+      expect(old[0].logged + old[1].logged).not.toContain("elected leader");
+    };
+    await expectWithdrawal();
     for (const host of hosts) host.kill();
     for (const host of old) host.start();
-    await expectKeys(old, 0, 0);
+    await expectWithdrawal();
   }));
 
 test("the only voter of an old copy withdraws when a later member calls it", () =>
