@@ -12,8 +12,8 @@ const recording = extractRecording("b888c1cc", "installations", temporaryPaths()
 let released: Version;
 
 beforeAll(async () => {
-  const sources = ["heal/damaged-data.ts", "heal/repair.ts", "restore/new-member.ts"].map(
-    (file) => `src/server/datadir/${file}`,
+  const sources = ["datadir/files/damaged-data.ts", "recovery/heal/repair.ts", "recovery/restore/new-member.ts"].map(
+    (file) => `src/server/${file}`,
   );
   const modules = [...sources, "test/server/datadir/start-data.ts"].map(
     (file) => import(join(builtRelease(LAST_RELEASE), file)),

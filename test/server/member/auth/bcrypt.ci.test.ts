@@ -7,9 +7,9 @@ import { builtRelease, LAST_RELEASE } from "../../../support/released-version.ts
 import { COST, LONGEST, PASSWORDS, type RecordedHashes } from "./bcrypt-passwords.ts";
 
 const recorded = readJson<RecordedHashes>(extractRecording("c73ed26", "bcrypt", temporaryPaths()()), "hashes.json");
-const lastRelease: { matches: typeof matchesHash } = (
-  await import(join(builtRelease(LAST_RELEASE), "src/server/member/auth/bcrypt.ts"))
-).nativeBcrypt();
+const lastRelease: { matchesHash: typeof matchesHash } = await import(
+  join(builtRelease(LAST_RELEASE), "src/server/member/auth/bcrypt.ts")
+);
 
 describe("bcrypt", () => {
   test("reads the hashes of the first release with users, and writes hashes that the last release reads", () => {
@@ -18,7 +18,7 @@ describe("bcrypt", () => {
       const ours = hashPassword(password, COST);
       expect(ours).toMatch(/^\$2b\$04\$.{53}$/);
       expect(PASSWORDS.filter((tried) => matchesHash(tried, hash))).toEqual(matching);
-      expect(PASSWORDS.filter((tried) => lastRelease.matches(tried, ours))).toEqual(matching);
+      expect(PASSWORDS.filter((tried) => lastRelease.matchesHash(tried, ours))).toEqual(matching);
     }
   });
 
