@@ -7,7 +7,8 @@ const GROUPS: Readonly<Record<string, string>> = {
   Addresses: "listen-.*|.*advertise-.*|socket-.*",
   "Joining and healing": "join.*|cluster-size|heal|stop-wait|max-learners|strict-reconfig-check",
   "Replicas and sites": "replica|standby|leader-priority",
-  "Disk and memory": "memory-limit|quota-.*|auto-disarm-.*|max-wals|wal-segment-.*|backend-.*|unsafe-no-fsync",
+  "Disk and memory":
+    "memory-limit|quota-.*|prefix-quota|auto-disarm-.*|max-wals|wal-segment-.*|backend-.*|unsafe-no-fsync",
   Compaction: "(auto-)?compaction-.*",
   "Continuous backup": "archive.*",
   "TLS for clients": "cert-file|key-file|trusted-ca-file|client-.*|auto-tls",

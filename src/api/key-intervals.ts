@@ -76,6 +76,15 @@ export function toOf(key: string, end: string): string {
   return end === "" ? `${key}\0` : end === "\0" ? INFINITY_KEY : end;
 }
 
+/** Returns the first key after all that begin with the prefix. */
+export function afterPrefix(prefix: string): string {
+  for (let at = prefix.length - 1; at >= 0; at--) {
+    const byte = prefix.charCodeAt(at);
+    if (byte < 0xff) return prefix.slice(0, at) + String.fromCharCode(byte + 1);
+  }
+  return "\0";
+}
+
 function contains(run: Run, key: string): boolean {
   const at = indexOfStart(run, key);
   return at >= 0 && key < (run.ends[at] as string);

@@ -1,3 +1,4 @@
+import { afterPrefix } from "../api/key-intervals.ts";
 import { toBytes } from "./to-bytes.ts";
 
 /** A key. Text is stored in UTF-8. */
@@ -53,11 +54,4 @@ export function wireRange(range: Key | KeyRange): WireRange {
   return { key: from === "" ? OPEN : from, rangeEnd: to };
 }
 
-/** Returns the first key after all that begin with the prefix. */
-export function afterPrefix(prefix: string): string {
-  for (let at = prefix.length - 1; at >= 0; at--) {
-    const byte = prefix.charCodeAt(at);
-    if (byte < 0xff) return prefix.slice(0, at) + String.fromCharCode(byte + 1);
-  }
-  return OPEN;
-}
+export { afterPrefix };

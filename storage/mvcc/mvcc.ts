@@ -5,6 +5,7 @@
  * in the API: end "" selects the single key, end "\0" selects all keys >= key, any other end selects key <= k < end.
  * All methods are synchronous. Values are the stored bytes of mvccpb.KeyValue and must not be modified.
  */
+import type { PrefixTallies } from "./prefix-tallies.ts";
 
 export interface Revision {
   readonly main: number;
@@ -213,6 +214,9 @@ export interface Mvcc {
   pin(revision: number, onCompacted?: () => void): { release(): void };
   /** The lowest pinned revision. */
   readonly oldestPin: number | undefined;
+
+  /** Follows the growth of these different prefixes from now on, instead of any earlier ones. No change may be open. */
+  tally(prefixes: readonly string[]): PrefixTallies;
 
   /** Measures the history up to currentRevision. No compaction may be pending until the survey is complete. */
   surveyHistory(): HistorySurvey;

@@ -36,6 +36,7 @@ import type {
   RevisionLimits,
 } from "./mvcc.ts";
 import { Pins } from "./pins.ts";
+import { PrefixTallies } from "./prefix-tallies.ts";
 import { DeleteEvent, decodeRow, missingRow } from "./stored-pair.ts";
 
 /** The state that a restore has read. */
@@ -84,9 +85,13 @@ class PutStep {
   wasLive = false;
   key = "";
   addedHeapBytes = 0;
+  isTallied = false;
+  /** The version that the put replaces, if the key is tallied. */
+  replaced: KeyVersion | undefined;
 
   readonly update = (before: KeyIndex | undefined): KeyIndex => {
     this.wasLive = before !== undefined && isLive(before);
+    this.replaced = this.isTallied && before !== undefined ? versionAt(before, this.key, this.main) : undefined;
     const after = put(before, this.main, this.sub);
     this.addedHeapBytes = addedHeapBytes(this.key, before, after);
     return after;
@@ -115,6 +120,7 @@ export class Store implements Mvcc {
   readonly #putStep = new PutStep();
   readonly operations: Operations = { ranges: 0, puts: 0, putBytes: 0, deletes: 0, txns: 0, compactedRows: 0 };
   readonly #pins = new Pins();
+  #tallies: PrefixTallies | undefined;
 
   constructor(backend: Backend, restored: StoreContent) {
     this.#backend = backend;
@@ -233,12 +239,18 @@ export class Store implements Mvcc {
     step.main = main;
     step.sub = sub;
     step.key = key;
+    const tally = this.#tallies?.of(key);
+    step.isTallied = tally !== undefined;
     const index = this.#tree.update(key, step.update);
     this.heapBytes += step.addedHeapBytes;
     if (!step.wasLive) change.addedKeys++;
     const { createRevision, version } = latest(index);
     const kv = encode(KeyValue, { key, createRevision, modRevision: main, version, value, lease }, this.#pairSlabs);
     this.#backend.put("key", revisionKey(main, sub), kv);
+    if (tally !== undefined) {
+      const { replaced } = step;
+      this.#tallies?.add(tally, replaced ? 0 : 1, kv.length - (replaced ? this.valueBytes(replaced) : 0));
+    }
     addEvent(change, { type: "put", key, revision: { main, sub }, kv });
     return kv;
   }
@@ -262,7 +274,10 @@ export class Store implements Mvcc {
 
   #delete(key: string, change: Change): void {
     const { main, sub } = change;
+    const tally = this.#tallies?.of(key);
     this.#tree.update(key, (before) => {
+      const deleted = tally && before && versionAt(before, key, main);
+      if (tally && deleted) this.#tallies?.add(tally, -1, -this.valueBytes(deleted));
       const after = tombstone(before, main, sub);
       this.heapBytes += addedHeapBytes(key, before, after);
       return after;
@@ -289,6 +304,7 @@ export class Store implements Mvcc {
     if (sumOf(this.operations) > operationsBefore + 1) this.operations.txns++;
     this.#change = undefined;
     this.keyCount += addedKeys;
+    this.#tallies?.endChange();
     if (sub > 0) this.currentRevision = main;
     return { revision: this.currentRevision, events };
   }
@@ -450,6 +466,12 @@ export class Store implements Mvcc {
     this.#compaction = undefined;
     if (isLatest) this.pendingCompaction = undefined;
     return true;
+  }
+
+  tally(prefixes: readonly string[]): PrefixTallies {
+    assert(this.#change === undefined, "a tally was begun inside a change");
+    this.#tallies = new PrefixTallies(prefixes);
+    return this.#tallies;
   }
 
   surveyHistory(): HistorySurvey {

@@ -1,7 +1,7 @@
 /** Reads the configuration file: YAML with the names of the flags, and the sections of etcd. */
 import type { Scalar } from "yaml";
 import { ConfigError } from "./flag-values.ts";
-import { isOwnFlag } from "./flags.ts";
+import { flagOf, isOwnFlag } from "./flags.ts";
 import { kindOf } from "./known-flags.ts";
 import { EMPTY, labelOf, type Notes, type Setting, type Settings } from "./settings.ts";
 import { type Entry, readYaml, type Value } from "./yaml-entries.ts";
@@ -144,7 +144,10 @@ class FileReader {
       this.#notes.ignored.push({ path, value: "", label: source, why: EMPTY });
       return;
     }
-    if ("entries" in given) throw new ConfigError(`invalid value for ${source}: it cannot be a map`);
+    if ("entries" in given) {
+      const form = isOwnFlag(name) ? `. It takes a text or a list: ${flagOf(name).help}` : "";
+      throw new ConfigError(`invalid value for ${source}: it cannot be a map${form}`);
+    }
     const value = given.scalars.map((scalar) => textOf(name, scalar)).join();
     if (path.length > 1) this.#inSections.add(name);
     // etcd reads only the section, so a key outside of it must not turn the check of certificates off.

@@ -30,6 +30,7 @@ import { auditSettings, logSettings } from "./logging.ts";
 import { memoryBytesOf } from "./memory.ts";
 import { checkOtherFlags } from "./other-values.ts";
 import { ownAddressOf } from "./own-address.ts";
+import { parsePrefixQuotas } from "./prefix-quotas.ts";
 import { type ProtectionSource, protectionGaps } from "./protection.ts";
 import { rootPasswordOf } from "./root-password.ts";
 import { publicFlags } from "./secret-values.ts";
@@ -371,6 +372,7 @@ function quotaConfig(flags: FlagReader, warnings: string[]) {
     quotaBytes: bytes < 0 ? undefined : bytes,
     /** The quota in responses to Status. Negative if there is no limit, as in etcd. */
     reportedQuotaBytes: bytes,
+    prefixQuotas: parsePrefixQuotas(flags.list("prefix-quota")),
   };
 }
 

@@ -230,6 +230,12 @@ export const flags: readonly Flag[] = [
   flag("memory-limit", "text", "", "memory to stay within, such as 512MiB (default: the container's; not in etcd)"),
   flag("quota-backend-bytes", "int", "0", "maximum size of the state store in bytes; 0 is 2 GiB, negative is no limit"),
   flag(
+    "prefix-quota",
+    "text",
+    "",
+    "limits of the current keys of prefixes: /a/=100MB,/a/=5000keys; may be repeated (not in etcd)",
+  ),
+  flag(
     "auto-disarm-nospace",
     "bool",
     "",

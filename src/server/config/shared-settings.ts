@@ -6,6 +6,7 @@ import type { TlsFiles } from "../../platform/tls/tls-files.ts";
 import type { ArchivePlace } from "./archive.ts";
 import type { Config } from "./config.ts";
 import { parseBytes } from "./flag-values.ts";
+import { prefixQuotaTexts } from "./prefix-quotas.ts";
 
 /** By the name of the flag. Members of different releases compare these texts, so their form must not change. */
 export type SharedSettings = ReadonlyMap<string, string>;
@@ -31,6 +32,7 @@ export function sharedSettings(config: Config, clients?: TlsFiles, peers?: TlsFi
       "archive-recipient": archive.recipients.map((key) => `age1...${key.slice(-8)}`),
     }),
     "quota-backend-bytes": config.quotaBytes,
+    "prefix-quota": prefixQuotaTexts(config.prefixQuotas),
     // A replica never compacts.
     ...(!join?.asReplica && { "auto-compaction-before-quota": String(config.compactsBeforeQuota) }),
     "max-request-bytes": config.maxRequestBytes,

@@ -20,7 +20,7 @@ export function variableOf(flag: string): string {
 
 /**
  * Parses by the rules of Go's flag package, which etcd uses. A boolean flag takes a value only after "=". The last value
- * of a flag counts. `-h` and `--help` end the parsing, and set "help". The error for an unknown flag suggests
+ * of a flag counts, but those of --prefix-quota add up. `-h` and `--help` end the parsing, and set "help". The error for an unknown flag suggests
  * the nearest flag of a member, or the nearest of `otherNames`. Throws ConfigError.
  */
 export function readCommandLine(argv: readonly string[], otherNames: readonly string[] = []): Settings {
@@ -47,7 +47,8 @@ export function readCommandLine(argv: readonly string[], otherNames: readonly st
     bareFlag = isBool && attached === undefined ? name : undefined;
     const value = attached ?? (isBool ? "true" : words.shift());
     if (value === undefined) throw syntaxError(`flag needs an argument: -${name}`);
-    given.set(name, { value, name });
+    const earlier = name === "prefix-quota" ? given.get(name) : undefined;
+    given.set(name, { value: earlier ? `${earlier.value},${value}` : value, name });
   }
   return given;
 }

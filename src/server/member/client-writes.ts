@@ -6,12 +6,15 @@ import type { Waiter } from "../../api/waiter.ts";
 import type { Env } from "../../platform/env.ts";
 import type { Logger } from "../../platform/logging/log.ts";
 import type { Replicator } from "../replication/replicator.ts";
+import { putAccesses, txnAccesses } from "../state/auth/access.ts";
 import type { Command } from "../state/command.ts";
 import { quotaBytes } from "../state/commands/lookup.ts";
 import { hasOnlyNestedPuts, withOuterPut } from "../state/nested-puts.ts";
+import type { Growth } from "../state/prefix-growth.ts";
 import { copiedBytes, workOf } from "../state/work.ts";
 import type { AccessControl } from "./auth/access-control.ts";
 import { checkAuthBudget } from "./auth/auth-budget.ts";
+import type { PrefixQuotas } from "./prefix-quotas.ts";
 import { type OpenHeader, Submission, type SubmissionDeps } from "./submission.ts";
 import type { Upkeep } from "./upkeep/upkeep.ts";
 
@@ -23,16 +26,27 @@ const isUpkeep = ({ put, txn, deleteRange, leaseGrant, leaseRevoke }: Command): 
 /** The memory of a waiting command besides its bytes: its objects, promises and timer. */
 const WAITING_OVERHEAD_BYTES = 2_048;
 
-/** Submits the commands of clients. Checks the quota before a command is proposed, and again before the response. */
+type Call = CallLimits & Credentials & Origin;
+
+/** Submits the commands of clients. Checks the quotas before a command is proposed, and again before the response. */
 export class ClientWrites {
   readonly #env: Env;
   readonly #replicator: Replicator;
   readonly #access: AccessControl;
   readonly #upkeep: Upkeep;
+  readonly #prefixQuotas: PrefixQuotas | undefined;
   readonly #submissions: SubmissionDeps;
   #waitingBytes = 0;
 
-  constructor(env: Env, log: Logger, replicator: Replicator, access: AccessControl, upkeep: Upkeep) {
+  constructor(
+    env: Env,
+    log: Logger,
+    replicator: Replicator,
+    access: AccessControl,
+    upkeep: Upkeep,
+    prefixQuotas?: PrefixQuotas,
+  ) {
+    this.#prefixQuotas = prefixQuotas;
     this.#env = env;
     this.#replicator = replicator;
     this.#access = access;
@@ -45,7 +59,7 @@ export class ClientWrites {
   }
 
   /** See Server.submit. */
-  readonly submit = (command: Command, call: CallLimits & Credentials & Origin, waiter: Waiter<unknown>): void => {
+  readonly submit = (command: Command, call: Call, waiter: Waiter<unknown>): void => {
     if (command.txn !== undefined && hasOnlyNestedPuts(command.txn)) {
       this.submit({ txn: withOuterPut(command.txn) }, call, unwrapping(waiter));
       return;
@@ -55,56 +69,95 @@ export class ClientWrites {
       this.#submitWithoutLogin(command, call, waiter);
       return;
     }
+    const quotas = this.#prefixQuotas;
+    if (quotas === undefined) {
+      this.#submitWithinStore(command, call, waiter, caller);
+      return;
+    }
+    const growth = quotas.growthIfFits(command);
+    if (growth === undefined)
+      this.#wait(command, waiter, () => this.#submitNearLimit(quotas, command, call, waiter, caller));
+    else this.#submitGrowing(quotas, growth, command, call, waiter, caller);
+  };
+
+  /** Decides on the latest state, because the client may have deleted keys through another member. */
+  async #submitNearLimit(
+    quotas: PrefixQuotas,
+    command: Command,
+    call: Call,
+    waiter: Waiter<unknown>,
+    caller: Caller,
+  ): Promise<void> {
+    const { reads, machine } = this.#replicator;
+    await reads.barrier(call);
+    // A refusal tells the use of the prefix, and the result of the comparisons.
+    const { put, txn } = command;
+    const accesses = put ? putAccesses(machine.leases, put) : txn ? txnAccesses(machine.leases, txn) : [];
+    for (const access of accesses) this.#access.check(call, access);
+    await quotas.admit(command, call, (growth) => this.#submitGrowing(quotas, growth, command, call, waiter, caller));
+  }
+
+  #submitGrowing(
+    quotas: PrefixQuotas,
+    growth: Growth,
+    command: Command,
+    call: Call,
+    waiter: Waiter<unknown>,
+    caller: Caller,
+  ): void {
+    if (growth.length === 0) {
+      this.#submitWithinStore(command, call, waiter, caller);
+      return;
+    }
+    const reservation = quotas.reserve(growth, waiter);
+    try {
+      this.#submitWithinStore(command, call, reservation, caller);
+    } catch (error) {
+      reservation.release();
+      throw error;
+    }
+  }
+
+  #submitWithinStore(command: Command, call: Call, waiter: Waiter<unknown>, caller: Caller): void {
     const costs = quotaBytes(command);
     const submission = new Submission(this.#submissions, costs, waiter);
     if (this.#submitIfRoom(command, call, submission, caller)) return;
-    // Commands that wait for space are not proposals yet, so they are counted separately.
-    if (this.#waitingBytes > this.#replicator.config.limits.pendingProposalBytes) throw errors.tooManyRequests;
     const since = this.#env.now();
-    const admitted = async (): Promise<void> => {
+    this.#wait(command, waiter, async () => {
       do await withLimits(this.#env, this.#upkeep.quota.waitForRoom(costs, since), call);
       while (!this.#submitIfRoom(command, call, submission, caller));
-    };
-    // The costs for the quota leave out parts of a command, such as its comparisons.
+    });
+  }
+
+  /** Runs the steps before a proposal. Commands that wait are not proposals yet, so their memory is counted separately. */
+  #wait(command: Command, waiter: Waiter<unknown>, steps: () => Promise<void>): void {
+    if (this.#waitingBytes > this.#replicator.config.limits.pendingProposalBytes) throw errors.tooManyRequests;
     const bytes = sizeInternalRaftRequest(command) + WAITING_OVERHEAD_BYTES;
     this.#waitingBytes += bytes;
-    admitted()
+    steps()
       .finally(() => {
         this.#waitingBytes -= bytes;
       })
       .catch((error: unknown) => waiter.fail(error));
-  };
+  }
 
   /** Appends no entry, unless this member was behind and authentication has been disabled. */
-  #submitWithoutLogin(command: Command, call: CallLimits & Credentials & Origin, waiter: Waiter<unknown>): void {
+  #submitWithoutLogin(command: Command, call: Call, waiter: Waiter<unknown>): void {
     const { config, reads, machine } = this.#replicator;
-    const bytes = sizeInternalRaftRequest(command);
-    if (bytes > config.maxRequestBytes) throw errors.requestTooLarge;
-    if (this.#waitingBytes > config.limits.pendingProposalBytes) throw errors.tooManyRequests;
-    this.#waitingBytes += bytes + WAITING_OVERHEAD_BYTES;
-    reads
-      .barrier(call)
-      .finally(() => {
-        this.#waitingBytes -= bytes + WAITING_OVERHEAD_BYTES;
-      })
-      .then(() => {
-        if (this.#access.proposerOf(command, call) !== undefined) return this.submit(command, call, waiter);
-        const response = this.#access.answerWithoutLog(command, call);
-        waiter.succeed({ ...response, header: this.header(machine.mvcc.currentRevision) });
-      })
-      .catch((error: unknown) => waiter.fail(error));
+    if (sizeInternalRaftRequest(command) > config.maxRequestBytes) throw errors.requestTooLarge;
+    this.#wait(command, waiter, async () => {
+      await reads.barrier(call);
+      if (this.#access.proposerOf(command, call) !== undefined) return this.submit(command, call, waiter);
+      const response = this.#access.answerWithoutLog(command, call);
+      waiter.succeed({ ...response, header: this.header(machine.mvcc.currentRevision) });
+    });
   }
 
   /**
    * Checks the quota and proposes the command in one synchronous step, so that the check of the next command counts this one.
    * Many commands may have waited for the same space. Returns false if there is no room.
    */
-  #submitIfRoom(
-    command: Command,
-    call: CallLimits & Credentials & Origin,
-    submission: Submission,
-    caller: Caller,
-  ): boolean {
+  #submitIfRoom(command: Command, call: Call, submission: Submission, caller: Caller): boolean {
     if (!this.#upkeep.hasRoom(submission.costs)) return false;
     const { machine, proposals } = this.#replicator;
     const name = isUpkeep(command) ? UPKEEP : caller.user || (call.certificateName ?? "");

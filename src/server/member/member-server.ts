@@ -17,6 +17,7 @@ import type { SettingsCheck } from "./cluster/settings-check.ts";
 import { versionsOf } from "./cluster/versions.ts";
 import type { LeaseKeeper } from "./leases/lease-keeper.ts";
 import { measure } from "./measurements.ts";
+import type { PrefixQuotas } from "./prefix-quotas.ts";
 import type { Rescue } from "./repair/rescue.ts";
 import type { Scrubber } from "./repair/scrubber.ts";
 import type { RestartCheck } from "./restart-check.ts";
@@ -33,6 +34,7 @@ export interface MemberParts {
   readonly watches: Watches;
   readonly leases: LeaseKeeper;
   readonly upkeep: Upkeep;
+  readonly prefixQuotas: PrefixQuotas | undefined;
   readonly scrubber: Scrubber;
   readonly cluster: ClusterKeeper;
   readonly rescue: Rescue;
@@ -61,7 +63,7 @@ export class RoleListeners implements Part {
 export function createServer(parts: MemberParts): Server {
   const { replicator, access, watches, leases, upkeep, cluster, roles } = parts;
   const { config, env, log, machine, backend, reads } = replicator;
-  const writes = new ClientWrites(env, log, replicator, access, upkeep);
+  const writes = new ClientWrites(env, log, replicator, access, upkeep, parts.prefixQuotas);
   const propose: Server["propose"] = (command, limits) => promised((waiter) => writes.submit(command, limits, waiter));
   const versions: Server["versions"] = () => versionsOf(machine.cluster, config.etcdVersion);
   const readBarrier: Server["readBarrier"] = (limits) => {
@@ -118,6 +120,7 @@ export function createServer(parts: MemberParts): Server {
     status: () => statusOf(replicator, upkeep, cluster.resignation),
     problems: () => problemsOf(upkeep, cluster.resignation),
     measure: () => measure(replicator, watches, upkeep, cluster.timeline, parts.archiver),
+    prefixUses: () => parts.prefixQuotas?.uses() ?? [],
     onLeaderChange: (callback) => roles.add(callback),
   };
 }

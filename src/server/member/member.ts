@@ -44,6 +44,7 @@ import { CountedChanges } from "./counted-changes.ts";
 import { LeaseKeeper } from "./leases/lease-keeper.ts";
 import { createServer, type MemberParts, RoleListeners } from "./member-server.ts";
 import { createPeerRoutes } from "./peer-routes.ts";
+import { PrefixQuotas } from "./prefix-quotas.ts";
 import { Copies } from "./repair/copies.ts";
 import { Donor } from "./repair/donor.ts";
 import { Rescue, type RescueDeps } from "./repair/rescue.ts";
@@ -233,6 +234,10 @@ function createParts(
     watches,
     leases,
     upkeep,
+    prefixQuotas:
+      config.prefixQuotas.length > 0
+        ? new PrefixQuotas(config.prefixQuotas, { env, scope: replicator.scope, machine, onFatal })
+        : undefined,
     scrubber,
     cluster,
     roles,
@@ -275,6 +280,7 @@ function run(parts: MemberParts, autopilot: Gate | undefined, deps: MemberDeps):
     parts.peers,
     parts.settings,
     new ReleaseCheck(replicator),
+    ...(parts.prefixQuotas ? [parts.prefixQuotas] : []),
     ...(parts.audit ? [parts.audit] : []),
     ...(parts.archiver ? [parts.archiver] : []),
     ...(autopilot ? [autopilot] : []),

@@ -18,6 +18,7 @@ import type { SettingsCheck } from "./cluster/settings-check.ts";
 import type { Versions } from "./cluster/versions.ts";
 import type { LeaseTime } from "./leases/lease-batch.ts";
 import type { Measurements } from "./measurements.ts";
+import type { PrefixUse } from "./prefix-quotas.ts";
 import type { ReadinessCheck } from "./readiness/readiness-check.ts";
 import type { MemberStatus } from "./status.ts";
 import type { KvHash } from "./upkeep/kv-hashes.ts";
@@ -151,6 +152,7 @@ export interface Server {
   replicaLagMs(): number | undefined;
   /** The current values of the gauges among the metrics. */
   measure(): Measurements;
+  prefixUses(): readonly PrefixUse[];
   /**
    * Calls `callback` on every change of the leader, the term or this member's role, until the returned function is
    * called.

@@ -23,6 +23,7 @@ import { scaledDown } from "./rules/kubernetes.ts";
 import { lifecycleStates, movedMembers } from "./rules/lifecycle.ts";
 import { frequentElections, slowMembers, waitingForCore } from "./rules/pace.ts";
 import { peerFaults } from "./rules/peer-faults.ts";
+import { fullPrefixes } from "./rules/prefix-quotas.ts";
 import { isStalled, missingProgress } from "./rules/progress.ts";
 import { disconnected, evenVoters, membersDown, neverStarted, noLeader, promotable } from "./rules/quorum.ts";
 import { withRecoveryStep } from "./rules/recovery.ts";
@@ -92,7 +93,7 @@ function applyRules(evidence: Evidence): Problem[] {
       ? [evenVoters, unfinishedMove, votersOutsideJoin, initialMembersWithReplicaFlag, missingProtection, usersOff]
       : []),
     ...[damagedBlocks, cannotRestart, cannotReconnect, sharedClientUrls, differentSettings, differentClocks],
-    ...[waitingForCore, fewFiles, certificates, archiveProblems, damagedBackup, oldBackup, versions],
+    ...[waitingForCore, fewFiles, fullPrefixes, certificates, archiveProblems, damagedBackup, oldBackup, versions],
   ];
   const known = [...lost, ...leftBehind, ...faults, ...stopped, ...slow, ...rules.flatMap(apply)];
   const stalls = works ? apply(() => missingProgress(evidence, known)) : [];

@@ -24,6 +24,7 @@ test("members of all releases tell these texts, which have no secrets", () => {
     "max-request-bytes": "1572864",
     "max-txn-ops": "128",
     "max-learners": "1",
+    "prefix-quota": "none",
     "memory-limit": "1000000000",
     "trusted-ca-file": "none",
     "peer-trusted-ca-file": "none",

@@ -129,6 +129,7 @@ export class FakeServer {
       status: () => this.status,
       problems: () => this.problems,
       measure: notAsked,
+      prefixUses: notAsked,
       replicaLagMs: () => undefined,
       onLeaderChange: (callback) => {
         this.leaderCallbacks.add(callback);

@@ -5,6 +5,7 @@ import { addArchiveMetrics } from "./archive-metrics.ts";
 import { addGrpcMetrics } from "./grpc-metrics.ts";
 import { MetricPage } from "./metric-page.ts";
 import { addPeerMetrics } from "./network-metrics.ts";
+import { addPrefixMetrics } from "./prefix-metrics.ts";
 import type { ReadMetrics } from "./process-metrics.ts";
 import { addRequestMetrics } from "./request-metrics.ts";
 import { addServerMetrics } from "./server-metrics.ts";
@@ -29,6 +30,7 @@ export function createMetrics(
   addRequestMetrics(page, observer);
   addDiskMetrics(page, server, observer);
   addKeyMetrics(page, server);
+  addPrefixMetrics(page, server);
   addWatchAndLeaseMetrics(page, server, observer);
   addPeerMetrics(page, server);
   addTimelineMetrics(page, server);

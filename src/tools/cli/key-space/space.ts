@@ -2,6 +2,8 @@ import { sizeKeyValue } from "../../../../proto/generated/mvccpb.ts";
 import type { Connection } from "../../../client/connection.ts";
 import type { WireRange } from "../../../client/key-range.ts";
 import { CompactedError, RequestError } from "../../../client/request-error.ts";
+import type { Session } from "../connection/session.ts";
+import { type PrefixLimit, readPrefixLimits } from "./prefix-limits.ts";
 import { type PrefixSize, PrefixSizes } from "./prefix-sizes.ts";
 import { pagesOf } from "./range-reader.ts";
 import { countKeys, isSameRange, latestRevision, prefixRange, type Reader, readableRanges } from "./readable.ts";
@@ -27,13 +29,15 @@ export interface SpaceReport {
   readonly revision: number;
   /** The user may read only some keys of the prefix. */
   readonly isRestricted: boolean;
+  /** Undefined if they are unknown. */
+  readonly quotas: readonly PrefixLimit[] | undefined;
 }
 
 const ATTEMPTS = 3;
 
 /** Starts again if a compaction deletes the history that it reads. */
 export async function* measureSpace(
-  reader: Reader,
+  reader: Reader & { readonly session: Session },
   { prefix, separator, rows }: SpaceQuestion,
   signal: AbortSignal,
 ): AsyncGenerator<SpaceProgress | SpaceReport> {
@@ -55,7 +59,8 @@ export async function* measureSpace(
         if (!hasChanges) sizes.addStored(key, bytes);
         sizes.addCurrent(key, bytes);
       });
-      yield { rows: sizes.largest(rows), oldestRevision, revision, isRestricted };
+      const quotas = await readPrefixLimits(reader.session, prefix);
+      yield { rows: sizes.largest(rows), oldestRevision, revision, isRestricted, quotas };
       return;
     } catch (error) {
       if (!isCompacted(error)) throw error;

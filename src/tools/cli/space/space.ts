@@ -6,13 +6,14 @@ import { flag } from "../flags.ts";
 import type { PrefixSize } from "../key-space/prefix-sizes.ts";
 import { measureSpace, type SpaceReport } from "../key-space/space.ts";
 import { quoted } from "../terminal/go-text.ts";
+import { limitText, UNKNOWN_LIMITS } from "../terminal/limit-text.ts";
 import type { Views } from "../terminal/printer.ts";
 import { progressLine } from "../terminal/progress-line.ts";
 import { sizeText } from "../terminal/size-text.ts";
 
 export const space: Command = {
   args: "[PREFIX]",
-  about: "print which prefixes use the space, history included",
+  about: "print which prefixes use the space, and their quotas",
   notes: ["Reads all values and their history at a moderate pace. Works when the store is full."],
   flags: [
     flag("separator", "what ends a part of a key", "text", "/"),
@@ -58,13 +59,20 @@ function viewsOf(report: SpaceReport): Views {
       ...rows.map((cells, at) => line(cells, report.rows[at]?.depth ?? 0)),
       `History: revisions ${report.oldestRevision} to ${report.revision}. \`compaction ${report.revision}\` deletes it.`,
       ...(report.isRestricted ? ["Only the keys that this user may read are counted."] : []),
+      ...(report.quotas?.map((quota) => `Quota of ${nameOf({ ...quota, isKey: false })}: ${limitText(quota)}`) ?? [
+        UNKNOWN_LIMITS,
+      ]),
     ],
     table: () => ({ head, rows }),
-    json: () => ({ ...report, rows: report.rows.map((row) => ({ ...row, prefix: keyBytes(row.prefix) })) }),
+    json: () => ({
+      ...report,
+      rows: report.rows.map((row) => ({ ...row, prefix: keyBytes(row.prefix) })),
+      quotas: report.quotas?.map((quota) => ({ ...quota, prefix: keyBytes(quota.prefix) })),
+    }),
   };
 }
 
-function nameOf({ prefix, isKey }: PrefixSize): string {
+function nameOf({ prefix, isKey }: Pick<PrefixSize, "prefix" | "isKey">): string {
   if (prefix === "") return "(all keys)";
   const text = exactKey(prefix);
   const name = typeof text === "string" && !/[\p{C}\p{Z}"*]/u.test(text) ? text : quoted(keyBytes(prefix));

@@ -12,7 +12,7 @@ import { counted, HOUR_MS, listed, percent, spanText } from "../wording.ts";
 const QUOTA = "capacity.md#disk-quota-and-the-alarm-nospace";
 const MEMORY = "capacity.md#memory";
 const SETTING = "auto-compaction-before-quota";
-const NEARLY_FULL = 0.8;
+export const NEARLY_FULL = 0.8;
 /** From this share of current data on, compactions before the quota follow each other closely. The member warns at the same share. */
 const CROWDED = 0.8;
 /** Below this share of the quota, unused space and history matter only if they are huge. */

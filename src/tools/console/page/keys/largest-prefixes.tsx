@@ -1,8 +1,10 @@
 import "./keys.css";
 import { useEffect, useState } from "preact/hooks";
+import type { PrefixLimit } from "../../../cli/key-space/prefix-limits.ts";
 import type { PrefixSize } from "../../../cli/key-space/prefix-sizes.ts";
 import type { SpaceReport } from "../../../cli/key-space/space.ts";
 import { numberText } from "../../../cli/terminal/count-text.ts";
+import { limitText, UNKNOWN_LIMITS } from "../../../cli/terminal/limit-text.ts";
 import { sizeText } from "../../../cli/terminal/size-text.ts";
 import { bytesOf } from "../../../cli/terminal/text.ts";
 import { announce } from "../announce.tsx";
@@ -43,6 +45,15 @@ export function LargestPrefixes() {
           empty="There are no keys and no history."
         />
       )}
+      {report?.quotas !== undefined && report.quotas.length > 0 && (
+        <Table
+          label="Quotas"
+          columns={QUOTA_COLUMNS}
+          rows={report.quotas}
+          keyOf={({ prefix, unit }) => `${unit} ${prefix}`}
+          empty=""
+        />
+      )}
       <JobStatus job={job} />
       <div class="row" hidden={job.isRunning}>
         <p class="muted grow">
@@ -50,12 +61,25 @@ export function LargestPrefixes() {
             ? "Measuring reads every value and its history, with pauses for other clients."
             : `At revision ${report.revision}. A compaction frees the history, which begins at ${report.oldestRevision}.`}
           {report?.isRestricted && " Only the keys that you may read are counted."}
+          {report !== undefined && report.quotas === undefined && ` ${UNKNOWN_LIMITS}`}
         </p>
         <Button label={report === undefined ? "Measure" : "Measure again"} onClick={() => job.run(measure(true))} />
       </div>
     </section>
   );
 }
+
+const QUOTA_COLUMNS: Column<PrefixLimit>[] = [
+  {
+    title: "Prefix with a quota",
+    cell: ({ prefix }) => (
+      <a class="prefix-name" href={href("keys", { prefix })}>
+        {prefix === "" ? "All keys" : <UserText bytes={prefix} most={120} plain />}
+      </a>
+    ),
+  },
+  { title: "Use and limit", numeric: true, cell: limitText },
+];
 
 const bytesIn = (row: PrefixSize | undefined): number => (row ? row.currentBytes + row.historyBytes : 0);
 
