@@ -58,7 +58,7 @@ export class Namespace extends Keys<string> {
   /** Returns undefined if another program has the lock or waits for it. */
   async tryLock(name: string, options: TurnOptions = {}): Promise<Turn | undefined> {
     checkOptions("tryLock()", options, TURN_OPTIONS);
-    const turn = await Turn.acquire({ ...this.#context, codec: bytes }, name, new Uint8Array(), options, false);
+    const turn = await Turn.acquire({ ...this.#context, codec: bytes }, name, new Uint8Array(), options, 0);
     if (turn !== undefined) void warnOfEtcd3(this.#context, "lock", name);
     return turn;
   }

@@ -61,16 +61,16 @@ export class Turn implements AsyncDisposable {
     value: Value,
     options: TurnOptions,
   ): Promise<Turn> {
-    return (await Turn.acquire(context, name, value, options, true)) as Turn;
+    return (await Turn.acquire(context, name, value, options, Number.POSITIVE_INFINITY)) as Turn;
   }
 
-  /** Like `wait`. Without `mayWait`, returns undefined if another program is in the queue. */
+  /** Like `wait`. Returns undefined if the cluster confirms after `waitMs` that another program is earlier in the queue. */
   static async acquire<Value>(
     context: KeyContext<Value>,
     name: string,
     value: Value,
     { signal, ttlSeconds, lease: given }: TurnOptions,
-    mayWait: boolean,
+    waitMs: number,
   ): Promise<Turn | undefined> {
     checkOneLifetime(ttlSeconds, given !== undefined);
     const queue = new WaitQueue(context, name);
@@ -85,7 +85,7 @@ export class Turn implements AsyncDisposable {
       const whileWaiting = signal === undefined ? lease.signal : AbortSignal.any([signal, lease.signal]);
       const place = await queue.join(value, lease, given !== undefined, whileWaiting);
       key = place.key;
-      if (!mayWait && !(await queue.isFirst(place, whileWaiting))) {
+      if (Number.isFinite(waitMs) && !(await queue.isFirstWithin(waitMs, place, whileWaiting))) {
         await leave(key);
         return undefined;
       }

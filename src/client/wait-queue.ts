@@ -82,8 +82,15 @@ export class WaitQueue<Value> {
     if (own?.createRevision !== revision) throw deletedError(key);
   }
 
-  async isFirst({ revision }: Place, signal: AbortSignal): Promise<boolean> {
-    return (await this.#predecessor(revision, signal)) === undefined;
+  /** Only a read after the time limit gives the result false, so an outage never looks like an earlier key. */
+  async isFirstWithin(ms: number, place: Place, signal: AbortSignal): Promise<boolean> {
+    if (ms > 0) {
+      const late = AbortSignal.timeout(ms);
+      await this.wait(place, AbortSignal.any([signal, late])).catch((error: unknown) => {
+        if (!late.aborted) throw error;
+      });
+    }
+    return (await this.#predecessor(place.revision, signal)) === undefined;
   }
 
   /** The conditions that a place is the first. Its key alone does not prove that, because a restore can bring back earlier keys. */

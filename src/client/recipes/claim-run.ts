@@ -8,7 +8,7 @@ import { Keys } from "../keys.ts";
 import { put } from "../operations.ts";
 import { ValueError } from "../pair.ts";
 import { warnOnce } from "../warn-once.ts";
-import { isClaimed, NO_CLAIMS, nearClaim, parseClaims, withClaim } from "./claimed-runs.ts";
+import { isClaimed, NO_CLAIMS, nearClaim, parseClaims, timeInPeriod, withClaim } from "./claimed-runs.ts";
 import { Retries, type RetryOptions } from "./retries.ts";
 
 /** The last claim of each job. The claims that gather during an outage take turns, because all of them change one key. */
@@ -18,11 +18,13 @@ const lastClaims = new WeakMap<Connection, Map<string, Promise<unknown>>>();
 const knownJobs = new WeakMap<Connection, Set<string>>();
 const MAX_KNOWN_JOBS = 10_000;
 
+/** With `periodMs`, the time is that of a start, and need not be the same in all instances. */
 export async function claimRun(
   context: KeyContext<string>,
   name: string,
   scheduled: Date | number,
   options: RetryOptions,
+  periodMs?: number,
 ): Promise<boolean> {
   const time = types.isDate(scheduled) ? scheduled.getTime() : scheduled;
   if (!Number.isSafeInteger(time)) {
@@ -31,7 +33,7 @@ export async function claimRun(
   const key = context.prefix.key(name);
   const id = randomBytes(9).toString("base64");
   const retries = new Retries("claimRun()", context.connection, options);
-  const claim = () => retries.run(() => tryClaim(new Keys(context), name, time, id, retries.signal));
+  const claim = () => retries.run(() => tryClaim(new Keys(context), name, time, periodMs, id, retries.signal));
   const known = knownJobs.get(context.connection) ?? new Set<string>();
   knownJobs.set(context.connection, known);
   if (known.has(key)) retries.began();
@@ -58,6 +60,7 @@ async function tryClaim(
   keys: Keys<string>,
   name: string,
   time: number,
+  periodMs: number | undefined,
   id: string,
   signal: AbortSignal,
 ): Promise<boolean> {
@@ -67,15 +70,16 @@ async function tryClaim(
     if (claims === undefined) {
       throw new ValueError(name, pair?.modRevision ?? 0, "it is no record of claims, so give the job another name");
     }
-    if (isClaimed(claims, time)) return claims.winners.includes(id);
+    const recorded = periodMs === undefined ? time : timeInPeriod(claims, time, periodMs);
+    if (recorded === undefined || isClaimed(claims, time)) return claims.winners.includes(id);
     // After a restore, the same revision can have another value.
     const { succeeded } = await keys
       .transaction()
       .if(pair ? compareValue(name, "=", pair.value) : isMissing(name))
-      .do(put(name, JSON.stringify(withClaim(claims, time, id))))
+      .do(put(name, JSON.stringify(withClaim(claims, recorded, id))))
       .commit({ signal, repeat: true });
     if (!succeeded) continue;
-    const near = nearClaim(claims, time);
+    const near = periodMs === undefined ? nearClaim(claims, time) : undefined;
     if (near !== undefined) warnOfNearClaims(name, Math.abs(time - near));
     return true;
   }

@@ -6,6 +6,7 @@ import { Turn } from "../../../client/turn.ts";
 import { bytes } from "../../../client/value-codec.ts";
 import { LONGEST_TIMER_MS, onAbort, settledWithin } from "../../../platform/abortable.ts";
 import { machineNow } from "./machine-clock.ts";
+import { answeredWithin, skipped } from "./skipping.ts";
 
 /**
  * The time to live has ten parts, counted from the sending of the last confirmed renewal. The next renewal is due after the
@@ -20,6 +21,8 @@ interface Request {
   readonly ttlSeconds: number;
   /** Stops the wait. */
   readonly signal: AbortSignal;
+  /** The command is skipped if another client still has the turn after this time. Default: no limit. */
+  readonly waitMs?: number | undefined;
 }
 
 export class Holding {
@@ -34,12 +37,19 @@ export class Holding {
   /** Waits for the turn, runs `use`, and then releases the turn. */
   static async during(
     connection: Connection,
-    { name, value, ...options }: Request,
+    { name, value, ttlSeconds, signal, waitMs }: Request,
     use: (holding: Holding, turn: Turn) => Promise<void>,
   ): Promise<void> {
     const holding = new Holding();
     const renewal = { perTtl: PARTS, onConfirmed: holding.#confirmed.bind(holding) };
-    const turn = await Turn.wait({ connection, prefix: KeyPrefix.none, codec: bytes, renewal }, name, value, options);
+    const context = { connection, prefix: KeyPrefix.none, codec: bytes, renewal };
+    const turn =
+      waitMs === undefined
+        ? await Turn.wait(context, name, value, { ttlSeconds, signal })
+        : await answeredWithin(waitMs + connection.timeoutMs, signal, (limited) =>
+            Turn.acquire(context, name, value, { ttlSeconds, signal: limited }, waitMs),
+          );
+    if (turn === undefined) throw skipped(`another client holds the lock ${name}`);
     holding.#turn = turn;
     onAbort(turn.signal, () => holding.#lost.abort(turn.signal.reason));
     holding.#watchClock();

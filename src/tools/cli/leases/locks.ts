@@ -20,6 +20,7 @@ import { clamped } from "../terminal/go-text.ts";
 import type { Printer } from "../terminal/printer.ts";
 import { Holding } from "./holding.ts";
 import { runJob } from "./job/run-job.ts";
+import { claimPeriod, readSkipping, SKIPPING_FLAGS } from "./skipping.ts";
 
 /** The time to live of a session in Go's client. */
 const ELECTION_TTL_SECONDS = 60;
@@ -31,23 +32,30 @@ export const lock: Command = {
     "PROGRAM gets ETCD_LOCK_KEY and ETCD_LOCK_REV. The flags of lock stand before it.",
     "If the lock cannot be renewed, PROGRAM and its children are ended before",
     "another client can get the lock, and the command fails.",
+    "The exit code is 75 if --wait or --once-per skips the run.",
   ],
-  flags: [flag("ttl", "seconds after which others get the lock if this command fails", "number", "10")],
-  examples: ["deploy -- ./deploy.sh --all"],
+  flags: [
+    flag("ttl", "seconds after which others get the lock if this command fails", "number", "10"),
+    ...SKIPPING_FLAGS,
+  ],
+  examples: ["deploy -- ./deploy.sh --all", "--once-per=24h report ./report.sh"],
   programAt: 1,
   run: onCluster(async (call) => {
     const { args, flags, session, deps } = call;
     const [name, ...program] = args;
     if (name === undefined) throw badArguments("lock takes a lock name argument and an optional command to execute");
     if (call.program === "quorate") refuseEmptyWords(call);
+    const { waitMs, period } = readSkipping(call);
     const connection = await session.connection;
     const signal = deps.interruption(true);
     const ttlSeconds = clamped(flags.number("ttl"));
-    await Holding.during(connection, { name, value: new Uint8Array(), ttlSeconds, signal }, (holding, turn) =>
-      program.length > 0
-        ? runJob({ words: program, holding, turn, interrupted: signal }, call)
-        : hold(call, holding, turn, signal, "session expired"),
-    );
+    const request = { name, value: new Uint8Array(), ttlSeconds, signal, waitMs };
+    await Holding.during(connection, request, async (holding, turn) => {
+      if (program.length === 0) return await hold(call, holding, turn, signal, "session expired");
+      // The claim follows the lock, so a command that does not get the lock leaves the period to the others.
+      if (period !== undefined) await claimPeriod(connection, name, period, AbortSignal.any([signal, holding.signal]));
+      await runJob({ words: program, holding, turn, interrupted: signal }, call);
+    });
   }),
 };
 
