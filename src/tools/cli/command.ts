@@ -53,7 +53,7 @@ export type LoadedCommand = Entry & Command;
 
 export const loadCommand = async (entry: Entry): Promise<LoadedCommand> => ({ ...entry, ...(await entry.load()) });
 
-export type BundledName = "console" | "doctor" | "edit" | "dump" | "apply";
+export type BundledName = "console" | "doctor" | "edit" | "dump" | "apply" | "authDump" | "authApply";
 
 /** The code of the other bundles takes time to load, and most commands need none of it. */
 export interface ClientDeps extends Terminal {

@@ -8,6 +8,8 @@ const RUNS: Readonly<Record<BundledName, () => Promise<Run>>> = {
   edit: async () => onCluster((await import("../cli/keys/edit.ts")).edit),
   dump: async () => onCluster((await import("../cli/keys/dump.ts")).dump),
   apply: async () => onClusterWithCode((await import("../cli/keys/apply.ts")).apply),
+  authDump: async () => onCluster((await import("../cli/access/file/dump.ts")).dump),
+  authApply: async () => onClusterWithCode((await import("../cli/access/file/apply.ts")).apply),
 };
 
 export const loadBundled = (name: BundledName): Promise<Run> => RUNS[name]();

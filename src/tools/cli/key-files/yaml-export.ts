@@ -50,9 +50,16 @@ export async function* yamlExport(pages: AsyncIterable<readonly Pair[]>, prefix:
 }
 
 function entryText(key: string, value: string): string {
-  const name = scalarText(key, inOneLine);
   const content = scalarText(value, (text) => (text.includes("\n") ? inLines(text) : inOneLine(text)));
-  return name.length <= LONGEST_SIMPLE_KEY ? `${name}: ${content}\n` : `? ${name}\n: ${content}\n`;
+  return `${mapKeyText(key)} ${content}\n`;
+}
+
+export const oneLineText = (bytes: string): string => scalarText(bytes, inOneLine);
+
+/** Returns the key of a map with its indentation and its colon. */
+export function mapKeyText(bytes: string, indent = ""): string {
+  const name = oneLineText(bytes);
+  return name.length <= LONGEST_SIMPLE_KEY ? `${indent}${name}:` : `${indent}? ${name}\n${indent}:`;
 }
 
 function scalarText(bytes: string, write: (text: string) => string): string {

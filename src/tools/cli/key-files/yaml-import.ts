@@ -46,7 +46,8 @@ const ADVICE: Partial<Record<YAMLError["code"], string>> = {
   BLOCK_AS_IMPLICIT_KEY: 'Begin each key at the start of its line, and put a value that contains ": " in quotes.',
 };
 
-export function readYamlFile(source: string, prefix: string, onProgress?: OnProgress): ImportFile {
+/** Returns the text for the parser. Throws for mistakes that the parser would misread. */
+export function checkedText(source: string): string {
   if (source.length > YAML_LIMITS.characters)
     throw new Error(`The file is larger than ${sizeText(YAML_LIMITS.characters)}. ${SPLIT}`);
   // Editors and git change line breaks, and add or remove the last one. That must not change a value.
@@ -58,6 +59,11 @@ export function readYamlFile(source: string, prefix: string, onProgress?: OnProg
   const [start = ""] = /^[^#\s].*/m.exec(text.trimStart()) ?? [];
   const mistake = /^\{(?!\})/.test(start) ? jsonMistake(text) : undefined;
   if (mistake !== undefined) throw invalidJson(mistake);
+  return text;
+}
+
+export function readYamlFile(source: string, prefix: string, onProgress?: OnProgress): ImportFile {
+  const text = checkedText(source);
   const lines = new LineCounter();
   const reader = new MapReader(text, lines, prefix);
   const { entries } = reader;
@@ -90,12 +96,17 @@ const offsetOf = (place: Place): number =>
   typeof place === "number" ? place : "offset" in place ? place.offset : place[0];
 
 /** Yields the documents. Throws at the first mistake. The library would collect all, which can be one for every second character. */
-function* documentsIn(tokens: Iterable<CST.Token>, length: number, lineAt: (offset: number) => number) {
+export function* documentsIn(
+  tokens: Iterable<CST.Token>,
+  length: number,
+  lineAt: (offset: number) => number,
+  ownAdvice: typeof ADVICE = {},
+) {
   let first: Error | undefined;
   const onError = (place: Place, code: YAMLError["code"], message: string, isWarning = false): void => {
     if (isWarning) return;
     const what = `Line ${lineAt(offsetOf(place))} is not valid YAML`;
-    const advice = ADVICE[code] ?? QUOTES;
+    const advice = ownAdvice[code] ?? ADVICE[code] ?? QUOTES;
     // The library catches this error once, and reports it as another.
     first ??= new QuotingError(`${what}: ${visible(bytesOf(message))}. ${advice}`, `${what}. ${advice}`);
     throw first;
@@ -141,10 +152,10 @@ function* mapsIn(tokens: Iterable<CST.Token>, text: string, lines: LineCounter):
 }
 
 /** Only quotes make an empty text. A block without lines is the sign of a file that was cut. */
-const isMissing = (node: ParsedNode): boolean =>
+export const isMissing = (node: ParsedNode): boolean =>
   isScalar(node) && node.source === "" && node.type !== Scalar.QUOTE_DOUBLE && node.type !== Scalar.QUOTE_SINGLE;
 
-const isPlain = (node: ParsedNode, word: string): boolean =>
+export const isPlain = (node: ParsedNode, word: string): boolean =>
   isScalar(node) && node.type === Scalar.PLAIN && node.source === word;
 
 interface Anchor {
@@ -241,7 +252,11 @@ class MapReader {
 }
 
 /** Refuses a text of which YAML would drop a part that its author may have meant: line breaks, or the "#42" of "Issue #42". */
-function refuseAmbiguous({ type, tag, range }: Scalar.Parsed, text: string, wrong: (what: string) => Error): void {
+export function refuseAmbiguous(
+  { type, tag, range }: Scalar.Parsed,
+  text: string,
+  wrong: (what: string) => Error,
+): void {
   if (tag === BINARY || type === Scalar.BLOCK_LITERAL || type === Scalar.BLOCK_FOLDED) return;
   const [start, end] = range;
   if (losesLineBreak(text, start, end)) {
@@ -258,7 +273,7 @@ function hasUnclearComment(text: string, offset: number): boolean {
   return UNCLEAR_COMMENT.test(text);
 }
 
-function scalarBytes({ tag = TEXT, type, source }: Scalar.Parsed, wrong: (what: string) => Error): string {
+export function scalarBytes({ tag = TEXT, type, source }: Scalar.Parsed, wrong: (what: string) => Error): string {
   if (tag === BINARY) {
     const base64 = source.replace(/\s/g, "");
     if (!isBase64(base64)) throw wrong("!!binary before a text that is not in base64. Correct it, or remove !!binary.");

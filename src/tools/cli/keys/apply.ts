@@ -2,8 +2,9 @@
 import type { Connection } from "../../../client/connection.ts";
 import { keyBytes, wireKey, wireRange } from "../../../client/key-range.ts";
 import type { Action, Call } from "../connection/on-cluster.ts";
-import { badArguments, CommandFailure, Exit, messageOf, requestMessage } from "../failure.ts";
-import { type ImportFile, QuotingError } from "../key-files/file-content.ts";
+import { badArguments, CommandFailure, Exit, requestMessage } from "../failure.ts";
+import { checkApplyFlags, refusalOfDeletions, refuseFile, showsValues } from "../key-files/apply-rules.ts";
+import type { ImportFile } from "../key-files/file-content.ts";
 import { checkWrites, isRefusedInPart, rehearse } from "../key-files/import-batch.ts";
 import { readImportText } from "../key-files/import-file.ts";
 import { ImportMemory } from "../key-files/import-memory.ts";
@@ -12,10 +13,9 @@ import { importTextAt } from "../key-files/import-text.ts";
 import { SeenPrefix } from "../key-files/seen-prefix.ts";
 import { commit, type Write } from "../key-space/commit.ts";
 import { isCompacted } from "../key-space/replay.ts";
-import { commandLineWith } from "../terminal/ask-once.ts";
 import { confirm } from "../terminal/confirm.ts";
 import { keysText, numberText } from "../terminal/count-text.ts";
-import { clamped, quoted } from "../terminal/go-text.ts";
+import { quoted } from "../terminal/go-text.ts";
 import { outputDrained } from "../terminal/output-drained.ts";
 import { progressLine } from "../terminal/progress-line.ts";
 import { firstLinesOf, keyName, linesOf } from "./diff.ts";
@@ -78,7 +78,7 @@ export const apply: Action<number> = async (call) => {
   }
   const puts = plan.puts.map(({ key, value, modRevision }) => new FilePut(key, modRevision, value));
   const deletions = plan.deletions.map(({ key, modRevision }) => ({ key, seen: modRevision, value: undefined }));
-  const refusal = refusalOfDeletions(plan, maxDeletes);
+  const refusal = refusalOfDeletions(deletions.length, plan.inPlace, maxDeletes, keysText, "the prefix and the file");
   // Each kind has its own list, so that many puts cannot hide a deletion.
   for (const writes of [puts, deletions]) {
     // After a wrong prefix, the values would be those of other applications.
@@ -113,39 +113,14 @@ export const apply: Action<number> = async (call) => {
   return 0;
 };
 
-function argumentsOf({ args, flags, printer }: Call) {
+function argumentsOf(call: Call) {
+  const { args, flags } = call;
   const [prefix, path, ...more] = args;
   if (prefix === undefined || path === undefined || more.length > 0) {
     throw badArguments("apply needs a prefix and a file");
   }
-  if (printer.format !== "simple") {
-    throw new CommandFailure(Exit.badFeature, `${printer.format} not supported as output format`);
-  }
-  if (flags.bool("exit-code") && !flags.bool("dry-run")) throw badArguments("--exit-code needs --dry-run");
-  if (path === "-" && !flags.bool("dry-run") && !flags.bool("yes"))
-    throw badArguments("apply cannot ask if the file is the standard input: add --dry-run or --yes");
-  if (path === "-" && /^[^:]+$/.test(flags.text("user")) && flags.text("password") === "")
-    throw badArguments(
-      "apply cannot ask for a password if the file is the standard input: set ETCDCTL_USER=NAME:PASSWORD",
-    );
-  const maxDeletes = flags.isGiven("max-deletes") ? clamped(flags.number("max-deletes")) : undefined;
-  if (maxDeletes !== undefined && !flags.bool("delete")) throw badArguments("--max-deletes needs --delete");
-  if (maxDeletes !== undefined && maxDeletes < 0) throw badArguments("--max-deletes must be 0 or more");
+  const maxDeletes = checkApplyFlags(call, path);
   return { prefix: checkedPrefix(prefix, flags), path, maxDeletes, since: givenRevision(flags, "if-unchanged-since") };
-}
-
-/** Values can be secrets, and the output of a pipeline goes to its log. --exit-code is the sign of a pipeline. */
-const showsValues = ({ flags }: Call, stream: NodeJS.WriteStream = process.stdout): boolean =>
-  (flags.bool("dry-run") && !flags.bool("exit-code")) || stream.isTTY === true;
-
-function refuseFile(call: Call, path: string, error: unknown): never {
-  if (error instanceof CommandFailure) throw error;
-  const name = path === "-" ? "the standard input" : path;
-  if (error instanceof QuotingError && !showsValues(call, process.stderr)) {
-    const advice = `--dry-run shows the details${call.flags.bool("exit-code") ? ", if you leave out --exit-code" : ""}.`;
-    throw new CommandFailure(Exit.invalidInput, `${name}: ${error.withoutQuote}`, advice);
-  }
-  throw new CommandFailure(Exit.invalidInput, `${name}: ${messageOf(error)}`);
 }
 
 async function fileAt(path: string, prefix: string, deletes: boolean, memory: ImportMemory): Promise<ImportFile> {
@@ -177,20 +152,6 @@ async function refuseChangesSince(revision: number, seen: SeenPrefix): Promise<v
     throw refusal(`the revision ${revision} is compacted, so it is not known what has changed since`);
   });
   if (keys.length > 0) throw refusal(`the prefix has changed since revision ${revision}: ${namesOf(keys)}`);
-}
-
-/** A wrong prefix, a wrong file and a file that was cut all show in the same way: few keys stay, and many go. */
-function refusalOfDeletions({ deletions: { length }, inPlace }: Plan, maxDeletes: number | undefined) {
-  if (length <= (maxDeletes ?? inPlace)) return undefined;
-  const limit =
-    maxDeletes === undefined
-      ? `the file keeps only ${numberText(inPlace)} in place`
-      : `--max-deletes allows only ${numberText(maxDeletes)}`;
-  return new CommandFailure(
-    Exit.invalidInput,
-    `--delete would delete ${keysText(length)}, but ${limit}`,
-    `Nothing was written. Check the prefix and the file. If they are right, run:\n  ${commandLineWith(["--max-deletes", String(length)])}`,
-  );
 }
 
 function explainCompaction(error: unknown): never {

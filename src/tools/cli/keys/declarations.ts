@@ -1,8 +1,17 @@
 /** The commands for keys whose code is in console.js. Every command reads all of main.js, so that file stays small. */
 
-import { type Command, inConsoleBundle } from "../command.ts";
+import { type Command, type Form, inConsoleBundle } from "../command.ts";
 import { flag } from "../flags.ts";
 import { anyPrefixFlag } from "./range-flags.ts";
+
+export const exitCodeFlag = flag(
+  "exit-code",
+  "with --dry-run: exit with 1 if there is a difference, and higher after an error",
+);
+export const yesFlag = flag("yes", "do not ask");
+/** The flag counts even if the command line has a mistake. */
+export const formWithExitCode = (words: readonly string[]): Form | undefined =>
+  words.some((word) => word.startsWith("--exit-code")) ? { hasResultCode: true } : undefined;
 
 export const edit: Command = {
   args: "KEY",
@@ -51,13 +60,12 @@ export const apply: Command = {
     flag("max-deletes", "let --delete delete so many keys (default: as many as the file keeps in place)", "number"),
     flag("dry-run", "show the whole difference and its revision, and write nothing"),
     flag("if-unchanged-since", "write nothing if the prefix has changed since this revision of a dry run", "number"),
-    flag("exit-code", "with --dry-run: exit with 1 if there is a difference, and higher after an error"),
-    flag("yes", "do not ask"),
+    exitCodeFlag,
+    yesFlag,
     flag("with-leased", "also write and delete keys with a lease; written keys never expire"),
     anyPrefixFlag,
   ],
   examples: ["/config/ config.yaml", "/config/ config.yaml --delete --dry-run --exit-code"],
-  // The flag counts even if the command line has a mistake.
-  formFor: (words) => (words.some((word) => word.startsWith("--exit-code")) ? { hasResultCode: true } : undefined),
+  formFor: formWithExitCode,
   run: inConsoleBundle("apply"),
 };
