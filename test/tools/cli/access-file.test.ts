@@ -213,3 +213,15 @@ test("an interruption grants nothing beyond both states, locks out neither root 
     }
   }
 });
+
+test.each([
+  ["read", "readwrite"],
+  ["readwrite", "read"],
+])("write access ends although two ranges have the same start (%s, %s)", (single, range) => {
+  const text = `roles: {x: [{allow: ${single}, key: a}, {allow: ${range}, from-key: a}]}\nusers: {root: {roles: [root]}, ann: {roles: [x]}}`;
+  const auth = clusterWith(policyIn(text));
+  const target = policyIn(text.replace("readwrite", "read"), policyOf(auth), false);
+  for (const step of stepsBetween(policyOf(auth), target, "root")) perform(auth, step);
+  expect(rightsIn(auth).filter((right) => right.startsWith("ann write"))).toEqual([]);
+  expect(rightsIn(auth)).toContain("ann read d ");
+});
