@@ -18,6 +18,7 @@ const SECTIONS = {
   requests: ["requests.ts --save", 22],
   fleet: ["fleet.ts", 3],
   peers: ["peers.ts --picture bench/peers.svg", 7],
+  "prefix-quotas": ["prefix-quotas.ts", 4],
   situations: ["situations.ts --count 60 --save", 30],
 } as const;
 const NAMES = Object.keys(SECTIONS) as (keyof typeof SECTIONS)[];

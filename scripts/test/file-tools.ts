@@ -16,6 +16,7 @@ const SIGNS: Partial<Record<Tool, RegExp>> = {
   "old etcd": /OLD_ETCD_BIN/,
   age: /["`]age\b|\.md\b/,
   helm: /\bhelm\b/,
+  "kube-apiserver": /"kube-apiserver"/,
   minio: /\bminio\b/,
   prometheus: /"prom(etheus|tool)"/,
   seaweedfs: /"weed"/,

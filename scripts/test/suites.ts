@@ -141,7 +141,7 @@ export const SUITES: Readonly<Record<string, Suite>> = {
   restarts: {
     tier: "release",
     files: ["e2e/programs/*.release"],
-    tools: ["nginx", "rust client", "seaweedfs", "vault"],
+    tools: ["kube-apiserver", "nginx", "rust client", "seaweedfs", "vault"],
     cores: 1,
   },
   runtimes: { tier: "release", files: ["client/runtimes.release"], tools: ["bun", "deno"], cores: 1 },

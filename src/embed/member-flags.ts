@@ -180,6 +180,8 @@ export interface MemberFlags {
   readonly memoryLimit?: string | undefined;
   /** Maximum size of the state store in bytes; 0 is 2 GiB, negative is no limit. Default: `0` */
   readonly quotaBackendBytes?: number | undefined;
+  /** Limits of the current keys of prefixes: /a/=100MB,/a/=5000keys; may be repeated (not in etcd) */
+  readonly prefixQuota?: string | undefined;
   /** Clear NOSPACE alarms once space is free (default: only alarms that members have raised themselves; not in etcd) */
   readonly autoDisarmNospace?: boolean | undefined;
   /** Continuous backup to file:///DIRECTORY or s3://BUCKET/PREFIX (not in etcd) */

@@ -156,6 +156,17 @@ groups:
           description: At 100 %, the cluster accepts no writes. Set --auto-compaction-before-quota, delete keys, or raise --max-old-space-size.
           runbook_url: DOCS/capacity.md#memory
 
+      - alert: QuoratePrefixAlmostFull
+        expr: |
+          max by (job, prefix, unit) (quorate_prefix_use{job="@JOB@"} / (quorate_prefix_limit{job="@JOB@"} > 0)) >= 0.8
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: The prefix {{ $labels.prefix }} takes {{ $value | humanizePercentage }} of its limit of {{ $labels.unit }}.
+          description: At 100 %, writes that would grow the prefix fail. Delete keys there, or raise --prefix-quota.
+          runbook_url: DOCS/teams.md#limit-a-prefix
+
       - alert: QuorateSlowDisk
         expr: |
           histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket{job="@JOB@"}[5m])) > 0.5

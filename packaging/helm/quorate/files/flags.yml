@@ -148,6 +148,7 @@
 - peer-skip-client-san-verification
 - peer-trusted-ca-file
 - pre-vote
+- prefix-quota
 - proxy
 - proxy-dial-timeout
 - proxy-failure-wait
