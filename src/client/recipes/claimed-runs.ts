@@ -38,17 +38,22 @@ export function isClaimed({ spans }: ClaimedRuns, time: number): boolean {
 
 /** The part of its period by which a run may be early. It covers varying delays of a start, and a day of 23 hours. */
 const EARLY = 1 / 4;
+/** The part by which the record catches up with early runs. Without it, one run by hand would use up EARLY for good. */
+const CATCH_UP = 1 / 32;
 
 /**
  * Returns the time to record for a run that starts at `time`, or undefined if its period has a claim already.
  *
  * A period begins with a claim. Periods with fixed limits would split the starts of one run whenever its schedule is at a limit.
- * An early run is recorded at the time at which it was due, so frequent attempts still win only once for each period.
+ * An early run is recorded near the time at which it was due, so frequent attempts still win about once for each period.
  */
 export function timeInPeriod({ spans }: ClaimedRuns, time: number, periodMs: number): number | undefined {
   const distance = periodMs * (1 - EARLY);
   if (spans.some(([from, to]) => from - distance < time && time < to + distance)) return undefined;
-  return Math.max(time, ...spans.filter(([, to]) => to < time).map(([, to]) => to + periodMs));
+  return Math.max(
+    time,
+    ...spans.filter(([, to]) => to < time).map(([, to]) => to + Math.round(periodMs * (1 - CATCH_UP))),
+  );
 }
 
 /** Schedules that run several times a second have round intervals. */

@@ -1,8 +1,11 @@
 /** Reads the configuration file: YAML with the names of the flags, and the sections of etcd. */
+
 import type { Scalar } from "yaml";
 import { ConfigError } from "./flag-values.ts";
 import { flagOf, isOwnFlag } from "./flags.ts";
 import { kindOf } from "./known-flags.ts";
+import { isMisspelling } from "./misspelling.ts";
+import { PREFIX_QUOTA } from "./prefix-quotas.ts";
 import { EMPTY, labelOf, type Notes, type Setting, type Settings } from "./settings.ts";
 import { type Entry, readYaml, type Value } from "./yaml-entries.ts";
 
@@ -111,7 +114,7 @@ class FileReader {
       const path = [...parents, key];
       const name = key.toLowerCase();
       const target = Object.hasOwn(section, name) ? section[name] : isTop ? flagNamed(name) : undefined;
-      if (replacedBy !== undefined) {
+      if (replacedBy !== undefined && target !== PREFIX_QUOTA) {
         this.#notes.warnings.push(`${this.#labelOf(path)} is replaced by ${replacedBy}`);
         this.ignore(value, path, `${replacedBy} replaces it`);
       } else if (target === undefined) {
@@ -127,6 +130,8 @@ class FileReader {
     const [, name = key, attached] = /^(.+?)[:=](.+)$/.exec(key) ?? [];
     const path = [...parents, name];
     const label = this.#labelOf(path);
+    if (isMisspelling(name, PREFIX_QUOTA))
+      throw new ConfigError(`unknown key ${label}: write ${PREFIX_QUOTA}, without indentation`);
     if (parents.length === 0 || attached || !isEmpty(value))
       this.#notes.warnings.push(`unknown key ${label} is ignored`);
     if (attached) this.#notes.ignored.push({ path, value: attached, label, why: "a colon and a space must follow it" });
@@ -153,6 +158,10 @@ class FileReader {
     // etcd reads only the section, so a key outside of it must not turn the check of certificates off.
     else if (this.#inSections.has(name) && name.endsWith("cert-auth") && value === "false") return;
     const former = this.settings.get(name);
+    if (former !== undefined && name === PREFIX_QUOTA) {
+      this.settings.set(name, { ...former, value: `${former.value},${value}` });
+      return;
+    }
     if (former !== undefined) {
       this.#notes.ignored.push({
         path: [name],

@@ -11,7 +11,8 @@ export interface PrefixQuota {
   readonly bytes: number;
 }
 
-const NAME = "prefix-quota";
+/** Unlike other settings, its values add up if it is repeated. */
+export const PREFIX_QUOTA = "prefix-quota";
 const FORM = "Write PREFIX=LIMIT, such as /team-a/=100MB or /team-a/=5000keys.";
 /** `keyOfText` cuts a longer text. */
 const MAX_PREFIX_LENGTH = 1_024;
@@ -20,7 +21,7 @@ const MAX_PREFIX_LENGTH = 1_024;
 export function parsePrefixQuotas(items: readonly string[]): readonly PrefixQuota[] {
   const quotas = new Map<string, PrefixQuota>();
   for (const item of items) {
-    const wrong = (why: string) => new FlagValueError(NAME, item, why);
+    const wrong = (why: string) => new FlagValueError(PREFIX_QUOTA, item, why);
     const [, name, limit] = /^(.*?) *= *([^=]*)$/.exec(item) ?? [];
     if (name === undefined || limit === undefined) throw wrong(FORM);
     const prefix = prefixOf(name, wrong);
@@ -37,7 +38,10 @@ function prefixOf(name: string, wrong: (why: string) => Error): string {
   if (/=\s*\d.*\s/.test(name)) throw wrong(`Put a comma between two limits. ${FORM}`);
   if (Buffer.byteLength(name) > MAX_PREFIX_LENGTH) throw wrong(`A prefix has at most ${MAX_PREFIX_LENGTH} bytes.`);
   const text = name.replace(/\*$/, "");
-  if (/[*"']/.test(text)) throw wrong("A prefix has no wildcards and no quotes. Write such a character as \\x2a.");
+  if (/[*"'$]|^\/\//.test(text))
+    throw wrong(
+      "A prefix has no wildcards, no variables and no quotes, and does not begin with //. To mean such a character, write it like \\x2a.",
+    );
   const fault = text === name ? prefixFault(text) : undefined;
   if (fault !== undefined) throw wrong(`${fault} If that is intended, write ${text}*.`);
   return keyOfText(text);
@@ -47,7 +51,7 @@ function limitOf(text: string, wrong: (why: string) => Error): { unit: "keys" | 
   const keys = /^(\d{1,15}) ?keys?$/i.exec(text)?.[1];
   if (keys !== undefined) return { unit: "keys", most: Number(keys) };
   if (!/^[\d.]+ ?([kmgt]i?b?|b)$/i.test(text)) throw wrong(`The limit needs a number and a unit. ${FORM}`);
-  return { unit: "bytes", most: parseBytes({ name: NAME }, text) };
+  return { unit: "bytes", most: parseBytes({ name: PREFIX_QUOTA }, text) };
 }
 
 /** Equal quotas have equal texts. */

@@ -1,7 +1,9 @@
 /** Collects the settings of the command line and the environment. */
+
 import { boolOf, ConfigError, splitOnce } from "./flag-values.ts";
 import { kindOf, knownNames } from "./known-flags.ts";
 import { spellingHint } from "./misspelling.ts";
+import { PREFIX_QUOTA } from "./prefix-quotas.ts";
 import type { Notes, Setting, Settings } from "./settings.ts";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
@@ -47,7 +49,7 @@ export function readCommandLine(argv: readonly string[], otherNames: readonly st
     bareFlag = isBool && attached === undefined ? name : undefined;
     const value = attached ?? (isBool ? "true" : words.shift());
     if (value === undefined) throw syntaxError(`flag needs an argument: -${name}`);
-    const earlier = name === "prefix-quota" ? given.get(name) : undefined;
+    const earlier = name === PREFIX_QUOTA ? given.get(name) : undefined;
     given.set(name, { value: earlier ? `${earlier.value},${value}` : value, name });
   }
   return given;

@@ -6,11 +6,11 @@ import type { Waiter } from "../../api/waiter.ts";
 import type { Env } from "../../platform/env.ts";
 import type { Logger } from "../../platform/logging/log.ts";
 import type { Replicator } from "../replication/replicator.ts";
-import { putAccesses, txnAccesses } from "../state/auth/access.ts";
+import { type Access, putAccesses, txnAccesses } from "../state/auth/access.ts";
 import type { Command } from "../state/command.ts";
 import { quotaBytes } from "../state/commands/lookup.ts";
+import type { Leases } from "../state/machine.ts";
 import { hasOnlyNestedPuts, withOuterPut } from "../state/nested-puts.ts";
-import type { Growth } from "../state/prefix-growth.ts";
 import { copiedBytes, workOf } from "../state/work.ts";
 import type { AccessControl } from "./auth/access-control.ts";
 import { checkAuthBudget } from "./auth/auth-budget.ts";
@@ -69,53 +69,46 @@ export class ClientWrites {
       this.#submitWithoutLogin(command, call, waiter);
       return;
     }
-    const quotas = this.#prefixQuotas;
-    if (quotas === undefined) {
-      this.#submitWithinStore(command, call, waiter, caller);
-      return;
-    }
-    const growth = quotas.growthIfFits(command);
-    if (growth === undefined)
-      this.#wait(command, waiter, () => this.#submitNearLimit(quotas, command, call, waiter, caller));
-    else this.#submitGrowing(quotas, growth, command, call, waiter, caller);
+    if (this.#prefixQuotas === undefined) this.#submitWithinStore(command, call, waiter, caller);
+    else this.#submitWithinPrefixes(this.#prefixQuotas, command, call, waiter, caller);
   };
 
-  /** Decides on the latest state, because the client may have deleted keys through another member. */
-  async #submitNearLimit(
+  #submitWithinPrefixes(
     quotas: PrefixQuotas,
-    command: Command,
-    call: Call,
-    waiter: Waiter<unknown>,
-    caller: Caller,
-  ): Promise<void> {
-    const { reads, machine } = this.#replicator;
-    await reads.barrier(call);
-    // A refusal tells the use of the prefix, and the result of the comparisons.
-    const { put, txn } = command;
-    const accesses = put ? putAccesses(machine.leases, put) : txn ? txnAccesses(machine.leases, txn) : [];
-    for (const access of accesses) this.#access.check(call, access);
-    await quotas.admit(command, call, (growth) => this.#submitGrowing(quotas, growth, command, call, waiter, caller));
-  }
-
-  #submitGrowing(
-    quotas: PrefixQuotas,
-    growth: Growth,
     command: Command,
     call: Call,
     waiter: Waiter<unknown>,
     caller: Caller,
   ): void {
+    const growth = quotas.mostGrowth(command);
     if (growth.length === 0) {
       this.#submitWithinStore(command, call, waiter, caller);
       return;
     }
-    const reservation = quotas.reserve(growth, waiter);
-    try {
-      this.#submitWithinStore(command, call, reservation, caller);
-    } catch (error) {
-      reservation.release();
-      throw error;
+    const { reads, machine } = this.#replicator;
+    const submit = (): void => {
+      const reservation = quotas.reserve(growth, waiter);
+      try {
+        this.#submitWithinStore(command, call, reservation, caller);
+      } catch (error) {
+        quotas.release(growth);
+        throw error;
+      }
+    };
+    // A caller without the permissions must neither hold the room of others, nor learn their use from a refusal.
+    const { auth, leases } = machine;
+    const isDenied = auth.isEnabled && accessesOf(leases, command).some((access) => auth.refusal(caller, access));
+    if (!isDenied && quotas.takesAtOnce(growth)) {
+      submit();
+      return;
     }
+    const prepare = async (): Promise<void> => {
+      // The client may have deleted keys through another member.
+      await reads.barrier(call);
+      for (const access of accessesOf(leases, command)) this.#access.check(call, access);
+    };
+    const bytes = sizeInternalRaftRequest(command) + WAITING_OVERHEAD_BYTES;
+    quotas.queue(growth, { command, call, bytes, prepare, submit }).catch((error: unknown) => waiter.fail(error));
   }
 
   #submitWithinStore(command: Command, call: Call, waiter: Waiter<unknown>, caller: Caller): void {
@@ -178,6 +171,11 @@ export class ClientWrites {
     header.memberId = this.#replicator.memberId;
     header.raftTerm = this.#replicator.machine.appliedTerm;
   }
+}
+
+function accessesOf(leases: Leases, { put, txn }: Command): readonly Access[] {
+  if (put !== undefined) return putAccesses(leases, put);
+  return txn === undefined ? [] : txnAccesses(leases, txn);
 }
 
 /** Gives the waiter the response of the transaction that `withOuterPut` has wrapped. */

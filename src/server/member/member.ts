@@ -234,10 +234,7 @@ function createParts(
     watches,
     leases,
     upkeep,
-    prefixQuotas:
-      config.prefixQuotas.length > 0
-        ? new PrefixQuotas(config.prefixQuotas, { env, scope: replicator.scope, machine, onFatal })
-        : undefined,
+    prefixQuotas: createPrefixQuotas(replicator, onFatal),
     scrubber,
     cluster,
     roles,
@@ -351,6 +348,20 @@ function identityOf(
     },
     peerUrls: config.advertisePeerUrls,
   };
+}
+
+function createPrefixQuotas(replicator: Replicator, onFatal: MemberDeps["onFatal"]): PrefixQuotas | undefined {
+  const { config, env, scope, machine, reads } = replicator;
+  if (config.prefixQuotas.length === 0) return undefined;
+  return new PrefixQuotas(config.prefixQuotas, {
+    env,
+    scope,
+    machine,
+    caughtUp: () => reads.sharedBarrier(),
+    requestTimeoutMs: requestTimeoutMs(config),
+    queueBytes: config.limits.pendingProposalBytes,
+    onFatal,
+  });
 }
 
 function createLostDiskCheck(replicator: Replicator, data: MemberData, onFatal: MemberDeps["onFatal"]): LostDiskCheck {

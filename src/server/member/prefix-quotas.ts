@@ -1,10 +1,7 @@
 import { must } from "../../../raft/assert.ts";
-import type { KeyVersion, Mvcc } from "../../../storage/mvcc/mvcc.ts";
 import type { PrefixTallies, Tally } from "../../../storage/mvcc/prefix-tallies.ts";
-import { type CallLimits, limitsOf, withLimits } from "../../api/call-limits.ts";
-import { Code, Refusal } from "../../api/errors.ts";
-import { afterPrefix } from "../../api/key-intervals.ts";
-import { keyText } from "../../api/key-text.ts";
+import { type CallLimits, limitsOf } from "../../api/call-limits.ts";
+import { errors } from "../../api/errors.ts";
 import type { Waiter } from "../../api/waiter.ts";
 import type { Env } from "../../platform/env.ts";
 import { Job } from "../../platform/scheduling/job.ts";
@@ -14,23 +11,8 @@ import type { Part } from "../replication/part.ts";
 import type { Scope } from "../replication/scope.ts";
 import type { Command } from "../state/command.ts";
 import type { StateMachine } from "../state/machine.ts";
-import { currentGrowth, type Growth, mostGrowth, type PrefixGrowth } from "../state/prefix-growth.ts";
-import { visitSlice } from "../state/slices.ts";
-
-interface Amount {
-  keys: number;
-  bytes: number;
-}
-
-interface Account {
-  readonly quota: PrefixQuota;
-  readonly tally: Tally;
-  /** The use is this plus the tally. Undefined until the keys are counted. */
-  base: Amount | undefined;
-  counting: Promise<void> | undefined;
-  /** The growth of the writes that this member has admitted, and that have not ended. */
-  readonly reserved: Amount;
-}
+import { type Amount, type Growth, mostGrowth, netGrowth, possibleGrowth } from "../state/prefix-growth.ts";
+import { PrefixAccount } from "./prefix-account.ts";
 
 export interface PrefixUse {
   readonly quota: PrefixQuota;
@@ -42,131 +24,146 @@ export interface PrefixQuotaDeps {
   readonly env: Env;
   readonly scope: Scope;
   readonly machine: Pick<StateMachine, "mvcc" | "leases">;
+  /** Resolves when this member has applied all that was committed before the call. */
+  readonly caughtUp: () => Promise<void>;
+  readonly requestTimeoutMs: number;
+  /** The memory for waiting writes, of which each prefix gets an equal share. */
+  readonly queueBytes: number;
   readonly onFatal: (error: unknown) => void;
 }
+
+/** A write that may not fit. */
+export interface QueuedWrite {
+  readonly command: Command;
+  readonly call: CallLimits;
+  readonly bytes: number;
+  /** Resolves when the state is current, and the caller has the permissions. */
+  readonly prepare: () => Promise<void>;
+  /** Called in the step that finds room. */
+  readonly submit: () => void;
+}
+
+const UNITS = ["keys", "bytes"] as const;
 
 /**
  * Limits the current keys of prefixes. The member that receives a write checks it before it enters the log, so the state does not
  * depend on the setting. The keys are counted in the background after the start, and the store then follows their changes.
+ *
+ * The rule: a write that can add to a prefix must leave it within its limit. It is not enough that the write adds nothing to the
+ * current state. Transactions at several members may delete the same key, or take another branch, and would do so without end.
  */
 export class PrefixQuotas implements Part {
   readonly #deps: PrefixQuotaDeps;
   readonly #tallies: PrefixTallies;
-  readonly #accounts = new Map<Tally, Account>();
-  #nextRelease: { readonly promise: Promise<void>; readonly resolve: () => void } | undefined;
+  readonly #accounts = new Map<Tally, PrefixAccount>();
+  #queuedBytes = 0;
 
   constructor(quotas: readonly PrefixQuota[], deps: PrefixQuotaDeps) {
     this.#deps = deps;
     this.#tallies = deps.machine.mvcc.tally(quotas.map(({ prefix }) => prefix));
     for (const quota of quotas) {
       const tally = must(this.#tallies.of(quota.prefix), "a quota has no tally");
-      this.#accounts.set(tally, {
-        quota,
-        tally,
-        base: undefined,
-        counting: undefined,
-        reserved: { keys: 0, bytes: 0 },
-      });
+      this.#accounts.set(tally, new PrefixAccount(quota, tally));
     }
   }
 
   start(): void {
+    const { scope, onFatal } = this.#deps;
     const countAll = async (): Promise<void> => {
-      for (const account of this.#accounts.values()) if (!this.#deps.scope.hasEnded) await this.#counted(account);
+      for (const account of this.#accounts.values()) if (!scope.hasEnded) await this.#counted(account);
     };
-    countAll().catch((error: unknown) => this.#deps.scope.hasEnded || this.#deps.onFatal(error));
+    countAll().catch((error: unknown) => scope.hasEnded || onFatal(error));
   }
 
   uses(): PrefixUse[] {
-    return Array.from(this.#accounts.values(), ({ quota, base, tally }) => ({
-      quota,
-      used: base && { keys: base.keys + tally.keys, bytes: base.bytes + tally.bytes },
-    }));
+    return Array.from(this.#accounts.values(), ({ quota, used }) => ({ quota, used }));
   }
 
-  /** Returns an upper bound of the growth if even that fits. Otherwise the command needs `admit`. */
-  growthIfFits(command: Command): Growth | undefined {
-    const growth = mostGrowth(this.#tallies, command);
-    for (const part of growth) if (!this.#fits(part, true)) return undefined;
-    return growth;
+  /** Empty if the command puts no key below a quota. */
+  mostGrowth(command: Command): Growth {
+    return mostGrowth(this.#tallies, command);
   }
 
-  /**
-   * Tries the command on the current state. Calls `submit` in the step in which it finds room. Rejects if a prefix is full. If only
-   * the writes in flight fill it, the command waits for them, because they may write the same keys or fail.
-   */
-  async admit(command: Command, call: CallLimits, submit: (growth: Growth) => void): Promise<void> {
-    const { env, machine } = this.#deps;
-    for (const { tally } of mostGrowth(this.#tallies, command)) {
-      const account = this.#accountOf(tally);
-      if (account.base === undefined) await withLimits(env, this.#counted(account), call);
+  /** Otherwise the write must be queued. */
+  takesAtOnce(growth: Growth): boolean {
+    for (const part of growth) if (!this.#accountOf(part).takesAtOnce(part)) return false;
+    return true;
+  }
+
+  /** Decides the writes of a prefix one by one. Rejects if the write does not fit. `growth` must not be empty. */
+  async queue(growth: Growth, write: QueuedWrite): Promise<void> {
+    const { env, requestTimeoutMs, queueBytes } = this.#deps;
+    const tight = growth.find((part) => !this.#accountOf(part).takesAtOnce(part)) ?? growth[0];
+    const account = this.#accountOf(must(tight, "a write without growth was queued"));
+    const isAboveShare = account.queuedBytes > queueBytes / this.#accounts.size;
+    if (isAboveShare && this.#queuedBytes > queueBytes) throw errors.tooManyRequests;
+    const expiresAt = env.now() + requestTimeoutMs;
+    account.queuedBytes += write.bytes;
+    this.#queuedBytes += write.bytes;
+    try {
+      await write.prepare();
+      for (const part of growth) await this.#counted(this.#accountOf(part));
+      const decided = account.queue.then(() => this.#decide(write, expiresAt));
+      account.queue = decided.catch(() => undefined);
+      await decided;
+    } finally {
+      account.queuedBytes -= write.bytes;
+      this.#queuedBytes -= write.bytes;
     }
+  }
+
+  /** If only the writes in flight fill a prefix, this waits for them, because they may write the same keys or fail. */
+  async #decide({ command, call, submit }: QueuedWrite, expiresAt: number): Promise<void> {
+    const { env, machine } = this.#deps;
     for (;;) {
-      const growth = await this.#run(call, (meter) => currentGrowth(machine, this.#tallies, command, meter));
-      const excess = growth.find((part) => !this.#fits(part, false));
-      if (excess !== undefined) throw this.#refusal(excess);
-      if (growth.every((part) => this.#fits(part, true))) return submit(growth);
-      this.#nextRelease ??= deferred();
-      await withLimits(env, this.#nextRelease.promise, call);
+      if (call.aborted) throw errors.canceled;
+      if (env.now() >= Math.min(expiresAt, call.deadline ?? Infinity)) throw errors.deadlineExceeded;
+      const tallies = this.#tallies;
+      const { possible, net } = await this.#run(call, function* (meter) {
+        return {
+          possible: yield* possibleGrowth(machine, tallies, command, meter),
+          net: yield* netGrowth(machine, tallies, command, meter),
+        };
+      });
+      let blocking: PrefixAccount | undefined;
+      for (const part of possible) {
+        const account = this.#accountOf(part);
+        for (const unit of UNITS.filter((each) => part[each] > 0)) {
+          const added = net.find(({ tally }) => tally === part.tally)?.[unit] ?? 0;
+          if (added > account.room(unit)) throw account.refusal(unit, added);
+          if (added + account.reserved(unit) > account.room(unit)) blocking = account;
+        }
+      }
+      if (blocking === undefined) return submit();
+      await blocking.nextRelease();
     }
   }
 
   /** Holds the room until the reservation gets the result of the write, or is released. */
   reserve(growth: Growth, waiter: Waiter<unknown>): Reservation {
-    this.#addReserved(growth, 1);
-    return new Reservation(growth, waiter, this.#release);
+    for (const part of growth) this.#accountOf(part).reserve(part);
+    return new Reservation(this, growth, waiter);
   }
 
-  readonly #release = (growth: Growth): void => {
-    this.#addReserved(growth, -1);
-    this.#nextRelease?.resolve();
-    this.#nextRelease = undefined;
-  };
-
-  #addReserved(growth: Growth, sign: 1 | -1): void {
-    for (const { tally, keys, bytes } of growth) {
-      const { reserved } = this.#accountOf(tally);
-      reserved.keys += sign * keys;
-      reserved.bytes += sign * bytes;
-    }
+  release(growth: Growth): void {
+    for (const part of growth) this.#accountOf(part).release(part);
   }
 
-  /** Each limit applies only if the write adds to it. So a prefix with too many keys still takes a longer value. */
-  #fits({ tally, keys, bytes }: PrefixGrowth, countsReserved: boolean): boolean {
-    const { quota, base, reserved } = this.#accountOf(tally);
-    if (keys === 0 && bytes === 0) return true;
-    if (base === undefined) return false;
-    return (
-      (keys === 0 || base.keys + tally.keys + (countsReserved ? reserved.keys : 0) + keys <= quota.keys) &&
-      (bytes === 0 || base.bytes + tally.bytes + (countsReserved ? reserved.bytes : 0) + bytes <= quota.bytes)
-    );
+  /** For a failed write, which may be in the log all the same. */
+  releaseLater(growth: Growth): void {
+    const release = (): void => this.release(growth);
+    this.#deps.caughtUp().then(release, release);
   }
 
-  #refusal(excess: PrefixGrowth): Refusal {
-    const { tally } = excess;
-    const { quota, base } = this.#accountOf(tally);
-    const unit = this.#fits({ ...excess, bytes: 0 }, false) ? "bytes" : "keys";
-    const used = must(base, "a write was refused before the count")[unit] + tally[unit];
-    return new Refusal(
-      Code.ResourceExhausted,
-      `quorate: the quota of the prefix "${keyText(quota.prefix)}" is exceeded: it has ${used} of ${quota[unit]} ${unit}, ` +
-        `and this write adds ${excess[unit]}: delete keys there, or raise --prefix-quota`,
-    );
-  }
-
-  #accountOf(tally: Tally): Account {
-    return this.#accounts.get(tally) as Account;
+  #accountOf({ tally }: { readonly tally: Tally }): PrefixAccount {
+    return this.#accounts.get(tally) as PrefixAccount;
   }
 
   /** A write starts the count of its prefix at once, so it does not wait for the other prefixes. */
-  #counted(account: Account): Promise<void> {
+  #counted(account: PrefixAccount): Promise<void> {
     const { scope, machine } = this.#deps;
-    account.counting ??= this.#run(limitsOf(scope.signal), (meter) => baseOf(machine.mvcc, account.tally, meter)).then(
-      (base) => {
-        account.base = base;
-      },
-    );
-    return account.counting;
+    account.counted ??= this.#run(limitsOf(scope.signal), (meter) => account.count(machine.mvcc, meter));
+    return account.counted;
   }
 
   #run<Result>(call: CallLimits, work: (meter: Meter) => Sliced<Result>): Promise<Result> {
@@ -176,55 +173,24 @@ export class PrefixQuotas implements Part {
   }
 }
 
-/** A class instead of closures, because each put creates one. */
 class Reservation implements Waiter<unknown> {
+  readonly #quotas: PrefixQuotas;
   readonly #growth: Growth;
   readonly #waiter: Waiter<unknown>;
-  readonly #release: (growth: Growth) => void;
 
-  constructor(growth: Growth, waiter: Waiter<unknown>, release: (growth: Growth) => void) {
+  constructor(quotas: PrefixQuotas, growth: Growth, waiter: Waiter<unknown>) {
+    this.#quotas = quotas;
     this.#growth = growth;
     this.#waiter = waiter;
-    this.#release = release;
-  }
-
-  release(): void {
-    this.#release(this.#growth);
   }
 
   succeed(response: unknown): void {
-    this.release();
+    this.#quotas.release(this.#growth);
     this.#waiter.succeed(response);
   }
 
   fail(error: unknown): void {
-    this.release();
+    this.#quotas.releaseLater(this.#growth);
     this.#waiter.fail(error);
   }
-}
-
-/** Counts the keys of a prefix at the current revision, and subtracts the tally of that revision. */
-function* baseOf(mvcc: Mvcc, { prefix, keys, bytes }: Tally, meter: Meter): Sliced<Amount> {
-  const revision = mvcc.currentRevision;
-  const base = { keys: 0 - keys, bytes: 0 - bytes };
-  const count = (version: KeyVersion): boolean => {
-    base.keys++;
-    base.bytes += mvcc.valueBytes(version);
-    meter.passed(1);
-    return true;
-  };
-  // The row that a restore writes to raise the revision has the empty key.
-  for (let from: string | undefined = prefix || "\0"; from !== undefined; ) {
-    if (meter.isSpent) yield;
-    from = visitSlice(mvcc, from, afterPrefix(prefix), revision, meter, count);
-  }
-  return base;
-}
-
-function deferred(): { promise: Promise<void>; resolve: () => void } {
-  let resolve = (): void => undefined;
-  const promise = new Promise<void>((resolved) => {
-    resolve = resolved;
-  });
-  return { promise, resolve };
 }

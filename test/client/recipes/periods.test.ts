@@ -36,8 +36,15 @@ test("days of 23 and 25 hours and months of any length have their run", () => {
   expect(winners(months, 30 * DAY)).toEqual(months);
 });
 
-test("attempts in each minute win once in each hour", () => {
-  expect(winners(series(24 * 60, MINUTE), HOUR)).toEqual([MIDNIGHT, ...series(24, HOUR, MIDNIGHT + 45 * MINUTE)]);
+test("a run by hand, or a period that is a little too long, costs no later run", () => {
+  const days = series(100, DAY).map((time, day) => (day >= 90 ? time - HOUR : time));
+  expect(winners([MIDNIGHT - 18.5 * HOUR, ...days], DAY)).toHaveLength(101);
+  const months = series(120, 1, 0).map((month) => Date.UTC(2026, month, 1));
+  expect(winners(months, 31 * DAY)).toEqual(months);
+});
+
+test("attempts in each minute win about once in each hour", () => {
+  expect(winners(series(24 * 60, MINUTE), HOUR)).toHaveLength(25);
 });
 
 test.each([365 * DAY, -365 * DAY, -MIDNIGHT])("a clock that is wrong by %d ms does not stop the others", (error) => {

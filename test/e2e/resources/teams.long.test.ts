@@ -75,7 +75,7 @@ const tokenOf = async (client: ApiClient, name: string) => ({
 test("a team that writes without end fills only its own prefix", { timeout: 300_000 }, async () => {
   const cluster = await startFromFiles();
   const { clients } = cluster;
-  const [shop, billing] = [await tokenOf(clients[0], "shop"), await tokenOf(clients[0], "billing")];
+  const [shop, billing] = [await tokenOf(cluster.client(), "shop"), await tokenOf(cluster.client(), "billing")];
   const put = (client: ApiClient, key: string, as: typeof shop) =>
     client.unary(rpcs.KVPut, { key, value: Buffer.from(VALUE) }, as);
   let [written, refused, keys] = [0, 0, 0];
@@ -113,7 +113,7 @@ test("a team that writes without end fills only its own prefix", { timeout: 300_
   const used = await metric(cluster.member(0), 'quorate_prefix_use{prefix="/shop/",unit="bytes"}');
   expect(used).toBeGreaterThan(SHOP_BYTES - 2 * VALUE.length);
   expect(used).toBeLessThan(SHOP_BYTES + 4 * 3 * WRITERS * VALUE.length);
-  await expect(put(clients[0], "/shop/new", billing)).rejects.toMatchObject({ code: Code.PermissionDenied });
+  await expect(put(cluster.client(), "/shop/new", billing)).rejects.toMatchObject({ code: Code.PermissionDenied });
   expect(await command(cluster, "space", "/shop/", "--user=shop:secret")).toMatch(
     /Quota of \/shop\/\*: 2\.\d MB of 2\.0 MB\n$/,
   );
@@ -121,7 +121,7 @@ test("a team that writes without end fills only its own prefix", { timeout: 300_
     /The prefix \/shop\/\* takes \d+ % of its limit/,
   );
 
-  await clients[0].unary(rpcs.KVDeleteRange, { key: "/shop/", rangeEnd: "/shop0" }, shop);
+  await cluster.client().unary(rpcs.KVDeleteRange, { key: "/shop/", rangeEnd: "/shop0" }, shop);
   for (const client of clients) await put(client, "/shop/new", shop);
 });
 

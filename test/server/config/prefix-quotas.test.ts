@@ -24,6 +24,7 @@ test("a list, repeated flags and a file give the same quotas", () => {
   expect(quotasOf("/b/=1GiB, /a/=100MB,/a/=5000keys,")).toEqual(BOTH);
   expect(quotasOf("/a/*=100 mb", "/b/ = 1Gi", "/a/=5000 keys", "/a/=100MB")).toEqual(BOTH);
   expect(quotasInFile("prefix-quota:\r\n  - /a/=100MB\r\n  - /a/=5000keys # pods\r\n  - /b/=1GiB\r\n")).toEqual(BOTH);
+  expect(quotasInFile("prefix-quota: [/a/=100MB, /a/=5000keys]\nprefix-quota: /b/=1GiB\n")).toEqual(BOTH);
 });
 
 test("any bytes can be a prefix", () => {
@@ -42,6 +43,8 @@ test.each([
   ["=1MB", "is empty"],
   ["/a=1MB", 'For a folder, write "/a/". If that is intended, write /a*.'],
   ["/*/events/=1MB", "no wildcards"],
+  ["$TEAM/=1MB", "no variables"],
+  ["//=1MB", "does not begin with //"],
   ['"/a/"=1MB', "no quotes"],
   ["/a/=1MB /b/=1MB", "Put a comma between"],
   ["/a/=1MB,/a/=2MB", "already has a limit of bytes"],
@@ -49,7 +52,8 @@ test.each([
   expect(() => quotasOf(value)).toThrow(why);
 });
 
-test("a map in the file is refused with the form to write", () => {
+test("a map or a misspelt key in the file is refused with the form to write", () => {
+  expect(() => quotasInFile("prefix-quotas: /a/=1MB\n")).toThrow("write prefix-quota");
   expect(() => quotasInFile("prefix-quota:\n  /a/: 1MB\n")).toThrow("/a/=100MB,/a/=5000keys");
 });
 

@@ -1,5 +1,5 @@
 import { afterEach, expect, test } from "vitest";
-import { TxnRequest } from "../../../proto/generated/etcdserverpb.ts";
+import { CompareCompareTarget, TxnRequest } from "../../../proto/generated/etcdserverpb.ts";
 import { PATIENT } from "../../../src/api/call-limits.ts";
 import { Code, errors, Refusal } from "../../../src/api/errors.ts";
 import type { Member } from "../../../src/server/member/member.ts";
@@ -7,7 +7,7 @@ import type { Command } from "../../../src/server/state/command.ts";
 import { MemoryDisk } from "../../../storage/disk/memory-disk.ts";
 import { FakeEnv } from "../../support/fake-env.ts";
 import { createMemoryBackend } from "../../support/memory-backend.ts";
-import { op, putRequest } from "../state/harness.ts";
+import { compare, op, putRequest } from "../state/harness.ts";
 import { configOf, startAlone } from "./lone-member.ts";
 
 let env: FakeEnv;
@@ -98,4 +98,23 @@ test("concurrent writes of one key, and writes that fail, take no room from othe
   expect(outcomes.filter((error) => error !== undefined)).toEqual([errors.leaseNotFound, errors.leaseNotFound]);
   expect(await errorOf(put("/a/large", "x".repeat(2 << 20)))).toBe(errors.requestTooLarge);
   expect(await errorOf(put("/a/2"))).toBeUndefined();
+});
+
+test("concurrent transactions that replace the same key gain no room", async () => {
+  await start("/a/=2keys");
+  await submit(put("/a/old"), put("/a/other"));
+  const outcomes = await submit(
+    ...Array.from({ length: 20 }, (_, n) => txn({ success: [op.put(`/a/${n}`), op.del("/a/old")] })),
+  );
+  expect(outcomes.filter((error) => error === undefined)).toHaveLength(1);
+  expect(usedKeys()).toEqual([2]);
+});
+
+test("a transaction that takes another branch than in its check exceeds the limit only once", async () => {
+  await start("/a/=0keys");
+  for (const round of ["1", "2", "3"]) {
+    const isSet = compare("/flag", CompareCompareTarget.VALUE, 0, { kind: "value", value: Buffer.from(round) });
+    await submit(put("/flag", round), txn({ compare: [isSet], success: [op.put(`/a/${round}`)] }));
+  }
+  expect(usedKeys()[0]).toBeLessThanOrEqual(1);
 });

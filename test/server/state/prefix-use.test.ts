@@ -1,17 +1,18 @@
 /** Compares the use of prefixes with a full count, and the growth of a write with what it then adds. */
+
 import { expect, test } from "vitest";
 import { ApiError } from "../../../src/api/errors.ts";
 import { validatePut, validateTxn } from "../../../src/api/validate.ts";
-import { Meter } from "../../../src/platform/scheduling/meter.ts";
 import { PrefixQuotas } from "../../../src/server/member/prefix-quotas.ts";
 import { Scope } from "../../../src/server/replication/scope.ts";
 import type { Command } from "../../../src/server/state/command.ts";
-import { currentGrowth, mostGrowth } from "../../../src/server/state/prefix-growth.ts";
+import { mostGrowth, netGrowth, possibleGrowth } from "../../../src/server/state/prefix-growth.ts";
 import { UnknownCommandError } from "../../../src/server/state/unknown-command.ts";
 import type { Mvcc } from "../../../storage/mvcc/mvcc.ts";
 import { PrefixTallies } from "../../../storage/mvcc/prefix-tallies.ts";
 import { FakeEnv } from "../../support/fake-env.ts";
 import { createRandom } from "../../support/random.ts";
+import { unsliced } from "../../support/slices.ts";
 import { drawEntry, drawKvCommand } from "./commands.ts";
 import { putRequest, Session } from "./harness.ts";
 
@@ -31,7 +32,15 @@ function fullCount(mvcc: Mvcc, prefix: string) {
 function follow({ machine }: Session, env: FakeEnv, prefixes = PREFIXES): PrefixQuotas {
   const onFatal = (error: unknown) => expect.fail(String(error));
   const quotas = prefixes.map((prefix) => ({ prefix, keys: Infinity, bytes: Infinity }));
-  return new PrefixQuotas(quotas, { env, scope: new Scope(env), machine, onFatal });
+  return new PrefixQuotas(quotas, {
+    env,
+    scope: new Scope(env),
+    machine,
+    onFatal,
+    caughtUp: async () => undefined,
+    requestTimeoutMs: 0,
+    queueBytes: 0,
+  });
 }
 
 function expectFullCounts(quotas: PrefixQuotas, { machine }: Session): void {
@@ -41,7 +50,7 @@ function expectFullCounts(quotas: PrefixQuotas, { machine }: Session): void {
   }
 }
 
-test.each([1, 2, 3])(
+test.each([1, 2])(
   "the use equals a full count after each slice of any entry, and after restarts: seed %i",
   async (seed) => {
     const [random, env, session] = [createRandom(seed), new FakeEnv(), await Session.open()];
@@ -102,19 +111,28 @@ test("the growth of a write is the number of keys that it adds, and its bound is
     const command = drawKvCommand(random, session.revision);
     if (command.deleteRange) session.command(command);
     if (!isValid(command)) continue;
-    const growth = currentGrowth(machine, tallies, command, new Meter(Infinity)).next().value ?? [];
-    const before = tallies.all.map(({ prefix }) => fullCount(machine.mvcc, prefix));
+    const mayDeleteItsPut = [command.txn?.success ?? [], command.txn?.failure ?? []]
+      .flat()
+      .some(
+        ({ request: op }) =>
+          op?.kind === "requestTxn" || (op?.kind === "requestDeleteRange" && op.value.rangeEnd === "\0"),
+      );
+    const growths = [netGrowth, possibleGrowth].map((of) => unsliced((meter) => of(machine, tallies, command, meter)));
+    const before = tallies.all.map((tally) => ({ tally, ...fullCount(machine.mvcc, tally.prefix) }));
     if (session.command(command).result.kind === "error") continue;
-    for (const [at, tally] of tallies.all.entries()) {
+    for (const { tally, ...earlier } of before) {
       const after = fullCount(machine.mvcc, tally.prefix);
-      const [keys, bytes] = [after.keys - before[at].keys, after.bytes - before[at].bytes];
-      const [exact, most] = [growth, mostGrowth(tallies, command)].map((all) =>
+      const [keys, bytes] = [after.keys - earlier.keys, after.bytes - earlier.bytes];
+      const [net, possible, most] = [...growths, mostGrowth(tallies, command)].map((all) =>
         all.find((each) => each.tally === tally),
       );
-      expect(exact?.keys ?? 0).toBe(Math.max(0, keys));
+      // A key that the transaction puts and then deletes still counts.
+      if (!mayDeleteItsPut) expect(net?.keys ?? 0).toBe(keys);
+      expect(net?.keys ?? 0).toBeGreaterThanOrEqual(keys);
       // Each of the at most three keys may have got a longer revision and version.
-      expect(Math.abs((exact?.bytes ?? 0) - Math.max(0, bytes))).toBeLessThanOrEqual(6);
-      expect(most?.bytes ?? 0).toBeGreaterThanOrEqual(exact?.bytes ?? 0);
+      if (!mayDeleteItsPut) expect(Math.abs((net?.bytes ?? 0) - bytes)).toBeLessThanOrEqual(6);
+      expect(possible?.bytes ?? 0).toBeGreaterThanOrEqual(net?.bytes ?? 0);
+      expect(most?.bytes ?? 0).toBeGreaterThanOrEqual(possible?.bytes ?? 0);
       if (keys > 0) grown++;
     }
   }

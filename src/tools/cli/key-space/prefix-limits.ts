@@ -1,5 +1,7 @@
 /** The quotas of prefixes, as the metrics of a member give them. */
+import { toOf } from "../../../api/key-intervals.ts";
 import { keyOfText } from "../../../api/key-text.ts";
+import type { WireRange } from "../../../client/key-range.ts";
 import { type Metrics, metricsOf } from "../connection/metrics.ts";
 import type { Session } from "../connection/session.ts";
 
@@ -23,12 +25,14 @@ export function prefixLimitsIn(metrics: Metrics): PrefixLimit[] {
 
 const nameOf = ({ unit, prefix }: Readonly<Record<string, string>>): string => `${unit} ${prefix}`;
 
-/** Returns the limits that concern keys of the prefix, or undefined if no endpoint has sent its metrics. */
-export async function readPrefixLimits(session: Session, prefix: string): Promise<PrefixLimit[] | undefined> {
+/** Returns the limits that concern keys of the ranges, or undefined if no endpoint has sent its metrics. */
+export async function readPrefixLimits(
+  session: Session,
+  ranges: readonly WireRange[],
+): Promise<PrefixLimit[] | undefined> {
   const addresses = await session.addresses;
   const metrics = await Promise.any(addresses.map((address) => metricsOf(session, address))).catch(() => undefined);
-  return (
-    metrics &&
-    prefixLimitsIn(metrics).filter((each) => each.prefix.startsWith(prefix) || prefix.startsWith(each.prefix))
-  );
+  const overlaps = ({ prefix }: PrefixLimit): boolean =>
+    ranges.some(({ key, rangeEnd }) => key.startsWith(prefix) || (key < prefix && prefix < toOf(key, rangeEnd)));
+  return metrics && prefixLimitsIn(metrics).filter(overlaps);
 }

@@ -59,7 +59,7 @@ export async function* measureSpace(
         if (!hasChanges) sizes.addStored(key, bytes);
         sizes.addCurrent(key, bytes);
       });
-      const quotas = await readPrefixLimits(reader.session, prefix);
+      const quotas = await readPrefixLimits(reader.session, ranges);
       yield { rows: sizes.largest(rows), oldestRevision, revision, isRestricted, quotas };
       return;
     } catch (error) {

@@ -1,4 +1,5 @@
 /** The two reasons for which `lock` skips its job: another client holds the lock, or the period has had its run. */
+import { spawnSync } from "node:child_process";
 import type { Connection } from "../../../client/connection.ts";
 import { KeyPrefix } from "../../../client/key-prefix.ts";
 import { claimRun } from "../../../client/recipes/claim-run.ts";
@@ -10,6 +11,7 @@ import { type Flag, flag } from "../flags.ts";
 
 /** EX_TEMPFAIL of sysexits.h. No error of a command has this code. */
 const SKIPPED = 75;
+const NOT_FOUND = 127;
 const HOUR_MS = 3_600_000;
 const LONGEST_WAIT_MS = 500 * HOUR_MS;
 const LONGEST_PERIOD_MS = 100_000 * HOUR_MS;
@@ -32,7 +34,11 @@ export function readSkipping({ args, flags, deps }: Call): { waitMs: number | un
   if (!flags.isGiven("once-per")) return { waitMs: flags.isGiven("wait") ? waitMs : undefined, period: undefined };
   const lengthMs = Math.round(flags.milliseconds("once-per"));
   if (lengthMs < 1_000 || lengthMs > LONGEST_PERIOD_MS) throw badArguments("--once-per must be from 1s to 100000h");
-  if (args.length < 2) throw badArguments("--once-per needs a program after the name of the lock");
+  const [, program] = args;
+  if (program === undefined) throw badArguments("--once-per needs a program after the name of the lock");
+  // A machine that lacks the program would take the period from the others.
+  if (spawnSync("/bin/sh", ["-c", 'command -v -- "$0"', program]).status)
+    throw new CommandFailure(NOT_FOUND, `the program ${program} was not found`);
   // Without a limit of the wait, the commands would pile up behind a job that is longer than its period.
   return { waitMs, period: { lengthMs, startedAt: Math.round(Date.parse(deps.wallTime()) - deps.now()) } };
 }

@@ -67,7 +67,8 @@ function viewsOf(report: SpaceReport): Views {
     json: () => ({
       ...report,
       rows: report.rows.map((row) => ({ ...row, prefix: keyBytes(row.prefix) })),
-      quotas: report.quotas?.map((quota) => ({ ...quota, prefix: keyBytes(quota.prefix) })),
+      quotas:
+        report.quotas?.map((quota) => ({ ...quota, prefix: keyBytes(quota.prefix), used: quota.used ?? null })) ?? null,
     }),
   };
 }

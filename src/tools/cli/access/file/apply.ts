@@ -86,10 +86,16 @@ function checkNewPrefixes(now: Policy, file: PolicyFile): void {
   for (const [role, permissions] of file.roles) {
     const granted = byRange(now.roles.get(role) ?? []);
     for (const { prefix, line, ...range } of permissions) {
-      const fault = prefix === undefined || granted.has(rangeId(range)) ? undefined : prefixFault(prefix);
+      const fault = prefix === undefined || granted.has(rangeId(range)) ? undefined : faultOf(prefix);
       if (fault !== undefined) throw new Error(`Line ${line}: ${fault} If you mean this prefix, add --any-prefix.`);
     }
   }
+}
+
+function faultOf(prefix: string): string | undefined {
+  if (/\*|\$[{\w]/.test(prefix))
+    return `The prefix ${JSON.stringify(prefix)} is taken literally, without wildcards or variables.`;
+  return prefixFault(prefix);
 }
 
 function stepText(step: Step): string {
