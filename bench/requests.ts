@@ -11,18 +11,19 @@ import { GoClients } from "./requests/go-clients.ts";
 import { libraryRows } from "./requests/library.ts";
 import { fixed, Results, type Section } from "./requests/results.ts";
 import { chosenRows, missingMethods, type Row, SETTINGS, type Setting } from "./requests/rows.ts";
-import { runRow } from "./requests/turns.ts";
+import { type Plan, restart, runRow } from "./requests/turns.ts";
 import { withSection } from "./results-page.ts";
 
 const USAGE = `usage: npm run bench -- [options] [ROW...]
 
-Measures each kind of request with three members of Quorate and of etcd, which take turns. All rows take about 22 minutes.
+Measures each kind of request with three members of Quorate and of etcd, which take turns. All rows take about 35 minutes.
 A row is a name such as grpc/put, or a pattern such as 'json/*' or '*/list*'. Needs Linux. QUORATE_BIN names an executable to measure.
 Exits with 1 if a turn has a failed request or a wrong response.
   --list             show the rows
 ${STORE_USAGE}
   --seconds S        the length of a turn (${SETTINGS.default.seconds}, and ${SETTINGS.production.seconds} for the production rows)
-  --warm-up S        Quorate runs each row this long before its turns (${SETTINGS.default.warmUpSeconds}, and ${SETTINGS.production.warmUpSeconds} for the production rows)
+  --warm-up S        each store runs each row this long before its turns (${SETTINGS.default.warmUpSeconds}, and ${SETTINGS.production.warmUpSeconds} for the production rows)
+  --cold S           the length of the only turn of each row after a restart of all members, or 0 for none (2)
   --turns N          turns of each store in each row (3)
   --seed N           chooses the keys and the sizes of the values (1)
   --pictures FOLDER  write requests.svg and production.svg there
@@ -36,6 +37,7 @@ function readOptions() {
       list: { type: "boolean" },
       seconds: { type: "string" },
       "warm-up": { type: "string" },
+      cold: { type: "string", default: "2" },
       turns: { type: "string", default: "3" },
       seed: { type: "string", default: "1" },
       pictures: { type: "string" },
@@ -49,6 +51,7 @@ function readOptions() {
     patterns: positionals,
     seconds: values.seconds === undefined ? undefined : Number(values.seconds),
     warmUp: values["warm-up"] === undefined ? undefined : wholeNumber("warm-up", values["warm-up"], 0),
+    cold: wholeNumber("cold", values.cold, 0),
     turns: wholeNumber("turns", values.turns),
     seed: wholeNumber("seed", values.seed, 0),
     pictures: values.save ? import.meta.dirname : values.pictures,
@@ -63,33 +66,40 @@ interface Run {
   readonly certificates: Certificates;
   readonly go: GoClients;
   readonly results: Results;
+  readonly cold: Results;
   readonly signal: AbortSignal;
 }
 
 async function runSetting(
   setting: Setting,
-  { options, chosen, certificates, go, results, signal }: Run,
+  { options, chosen, certificates, go, results, cold, signal }: Run,
 ): Promise<void> {
   const seconds = options.seconds ?? SETTINGS[setting].seconds;
   const warmUpSeconds = options.warmUp ?? SETTINGS[setting].warmUpSeconds;
   console.error(`starting the clusters of the setting "${setting}"`);
   await withClusters(chosenStores(options, setting === "production" ? certificates : undefined), async (stores) => {
     for (const store of stores) await go.prepare("fill", store, setting);
-    const plan = { stores, go, results, seconds, warmUpSeconds, turns: options.turns, signal };
-    for (const row of chosen.filter((one) => one.setting === setting)) {
+    const warm = { stores, go, results, seconds, warmUpSeconds, turns: options.turns, signal };
+    const rows = chosen.filter((one) => one.setting === setting);
+    const run = async (row: Row, when: string, plan: Plan): Promise<void> => {
       const rates = await runRow(row, plan);
-      const progress = `${chosen.indexOf(row) + 1}/${chosen.length} after ${process.uptime().toFixed(0)} s`;
-      console.error(`${progress}, ${rates}, ratio ${fixed(results.ratio(row))}`);
+      const progress = `${when} ${chosen.indexOf(row) + 1}/${chosen.length} after ${process.uptime().toFixed(0)} s`;
+      console.error(`${progress}, ${rates}, ratio ${fixed(plan.results.ratio(row))}`);
+    };
+    for (const row of rows) await run(row, "warm", warm);
+    for (const row of options.cold > 0 ? rows : []) {
+      await Promise.all(stores.map(restart));
+      await run(row, "cold", { ...warm, results: cold, seconds: options.cold, warmUpSeconds: 0, turns: 1 });
     }
   });
 }
 
-function headOf({ name }: Section, { turns, seconds, warmUp, seed }: Options, here: Machine): string {
+function headOf({ name }: Section, { turns, seconds, warmUp, cold, seed }: Options, here: Machine): string {
   const usual = SETTINGS[name === "production" ? name : "default"];
   const program = quorate === quorateScript ? "" : `, the executable ${basename(quorate)}`;
   return `${here.cpu}, ${here.cores} cores, Node ${here.node}${program}, seed ${seed}.
-Each cell of a store has the median and the range of ${turns} turns of ${seconds ?? usual.seconds} s. Quorate first runs each row for ${warmUp ?? usual.warmUpSeconds} s.
-The columns with ÷ divide the last store's median by another's.`;
+Each cell of a store has the median and the range of ${turns} turns of ${seconds ?? usual.seconds} s. Each store first runs each row for ${warmUp ?? usual.warmUpSeconds} s.
+The columns with ÷ divide the last store's median by another's. The column "cold ÷" does so for the first ${cold} s after a restart of all members.`;
 }
 
 async function save(name: string, figures: string, here: Machine): Promise<void> {
@@ -99,10 +109,10 @@ async function save(name: string, figures: string, here: Machine): Promise<void>
   await writeFile(file, withSection(await readFile(file, "utf8"), name, `${origin}\n\n${figures}\n`));
 }
 
-async function report({ options, results, signal }: Run, here: Machine): Promise<void> {
-  for (const section of results.sections()) {
+async function report({ options, results, cold, signal }: Run, here: Machine): Promise<void> {
+  for (const section of results.sections(cold)) {
     const { name, caption, picture, tables } = section;
-    const parts = [headOf(section, options, here), ...results.failures];
+    const parts = [headOf(section, options, here), ...results.failures, ...cold.failures];
     if (options.pictures !== undefined && !signal.aborted) {
       await writeFile(join(options.pictures, `${name}.svg`), picture);
       parts.push(`![${caption}](${name}.svg)`);
@@ -118,14 +128,14 @@ await runProgram(USAGE, async (signal) => {
   const here = machine();
   const certificates = rsaCertificates();
   try {
-    const results = new Results(chosenStores(options));
+    const [results, cold] = [new Results(chosenStores(options)), new Results(chosenStores(options))];
     const go = await GoClients.build({ seed: options.seed, certificates: certificates.files.directory, signal });
     const settings = Object.keys(SETTINGS) as Setting[];
     const rows = [...(await go.rows()), ...libraryRows(options.versus)];
     const all = settings.flatMap((setting) => rows.filter((row) => row.setting === setting));
     const missing = missingMethods(all);
     if (missing.length > 0) throw new Error(`bench/go/requests/table.go needs rows for: ${missing.join(", ")}`);
-    const run = { options, chosen: chosenRows(all, options.patterns), certificates, go, results, signal };
+    const run = { options, chosen: chosenRows(all, options.patterns), certificates, go, results, cold, signal };
     if (options.list) {
       for (const { name, about } of run.chosen) console.log(`${name.padEnd(24)}${about}`);
       return 0;
@@ -135,7 +145,7 @@ await runProgram(USAGE, async (signal) => {
     } finally {
       await report(run, here);
     }
-    return results.failures.length > 0 ? 1 : 0;
+    return results.failures.length + cold.failures.length > 0 ? 1 : 0;
   } finally {
     certificates.files.remove();
   }

@@ -106,7 +106,7 @@ const STORES = {
     quorateStore(["Quorate", ...flags].join(" "), quorate, start, flags),
 };
 
-/** Installs the stores that are missing. `versus` is another built checkout of Quorate. Only this checkout gets `quorateFlags`. */
+/** Installs the stores that are missing. `versus` lists other built checkouts of Quorate. Only this checkout gets `quorateFlags`. */
 export function storesOf(
   names: readonly string[],
   versus: string | undefined,
@@ -115,9 +115,10 @@ export function storesOf(
 ): Store[] {
   const unknown = names.find((name) => !Object.hasOwn(STORES, name));
   if (unknown !== undefined) throw new UsageError(`"${unknown}" is not one of ${Object.keys(STORES).join(", ")}`);
-  if (versus !== undefined && !existsSync(join(versus, "dist")))
-    throw new UsageError(`${versus} is no built checkout of Quorate`);
-  const other = versus === undefined ? [] : [quorateStore(versus, resolve(versus, "bin", "quorate"), start, [])];
+  const other = (versus?.split(",") ?? []).map((checkout) => {
+    if (!existsSync(join(checkout, "dist"))) throw new UsageError(`${checkout} is no built checkout of Quorate`);
+    return quorateStore(checkout, resolve(checkout, "bin", "quorate"), start, []);
+  });
   return [
     ...other,
     ...Object.entries(STORES).flatMap(([name, provide]) =>

@@ -14,7 +14,7 @@ export const STORE_OPTIONS = {
 } as const;
 
 export const STORE_USAGE = `  --stores NAME,...  of etcd and quorate (both)
-  --versus CHECKOUT  also measure another built checkout of Quorate
+  --versus DIR,...   also measure other built checkouts of Quorate
   --quorate-flags="..."  flags for the members of this checkout, but not for those of --versus`;
 
 export interface StoreChoice {
@@ -50,12 +50,12 @@ export function rsaCertificates(): Certificates {
 }
 
 /** Without certificates, the members use no TLS. */
-export function chosenStores(choice: StoreChoice, certificates?: Certificates): Store[] {
+export function chosenStores(choice: StoreChoice, certificates?: Certificates, count = 3): Store[] {
   // The members run on the Node that the output names.
   process.env["QUORATE_NODE"] = process.execPath;
   const names = [...chosenParts(choice.stores.split(","), ["etcd", "quorate"])];
   const quorateFlags = choice["quorate-flags"].match(/\S+/g) ?? [];
-  return storesOf(names, choice.versus, (binary, flags) => start(certificates, binary, flags), quorateFlags);
+  return storesOf(names, choice.versus, (binary, flags) => start(certificates, count, binary, flags), quorateFlags);
 }
 
 export const httpUrlsOf = ({ members }: Cluster): string[] =>
@@ -63,21 +63,22 @@ export const httpUrlsOf = ({ members }: Cluster): string[] =>
     flags.filter((flag) => flag.startsWith(HTTP_FLAG)).map((flag) => flag.slice(HTTP_FLAG.length)),
   );
 
-/** Starts three members. With certificates, they require them from clients and peers. */
+/** With certificates, the members require them from clients and peers. */
 async function start(
   certificates: Certificates | undefined,
+  count: number,
   binary: string,
   flags: readonly string[],
 ): Promise<Cluster> {
-  const httpPorts = await freePorts(3);
+  const httpPorts = await freePorts(count);
   const flagsOf = (position: number) => [
     ...FLAGS,
     `${HTTP_FLAG}${certificates ? "https" : "http"}://127.0.0.1:${httpPorts[position]}`,
     ...flags,
   ];
   const cluster = certificates
-    ? await createSecureCluster(certificates, [binary, binary, binary], flagsOf)
-    : await createCluster(3, (place, all) => flagsOf(all.indexOf(place)), binary);
+    ? await createSecureCluster(certificates, Array<string>(count).fill(binary), flagsOf)
+    : await createCluster(count, (place, all) => flagsOf(all.indexOf(place)), binary);
   try {
     // `cluster.start` would wait for a line that the members do not log at this level.
     for (const member of cluster.members) member.start();

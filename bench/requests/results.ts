@@ -69,20 +69,22 @@ export class Results {
     return last === undefined || !base ? undefined : last / base;
   }
 
-  sections(): Section[] {
+  /** `cold` has the figures after restarts. */
+  sections(cold: Results): Section[] {
     const rows = [...this.#turns.keys()];
     const production = rows.filter(({ setting }) => setting === "production");
     const others = rows.filter((row) => !production.includes(row));
     return [
-      ...(others.length > 0 ? [this.#requests(others, rows)] : []),
-      ...(production.length > 0 ? [this.#production(production)] : []),
+      ...(others.length > 0 ? [this.#requests(others, rows, cold)] : []),
+      ...(production.length > 0 ? [this.#production(production, cold)] : []),
     ];
   }
 
-  #requests(rows: readonly Row[], drawn: readonly Row[]): Section {
+  #requests(rows: readonly Row[], drawn: readonly Row[], cold: Results): Section {
     const label = ({ name }: Row) => name;
     const columns = [
       ...this.#ratioColumns(rows, label, "rate"),
+      columnOf("cold ÷", rows, label, (row) => fixed(cold.ratio(row))),
       columnOf("p99 ÷", rows, label, (row) => fixed(this.ratio(row, "p99Ms"))),
       columnOf("CPU time ÷", rows, label, (row) => fixed(this.ratio(row, "cpuUs"))),
       ...operationColumns(rows, label),
@@ -96,13 +98,18 @@ export class Results {
     return { name: "requests", tables, caption, picture: ratiosPicture(caption, ratios) };
   }
 
-  #production(rows: readonly Row[]): Section {
+  #production(rows: readonly Row[], cold: Results): Section {
     const labelOf = (measure: Measure) => (row: Row) => `${row.name.slice(row.via.length + 1)}: ${TITLES[measure]}`;
     const tableOf = (measure: Measure) => this.#table(rows, labelOf(measure), measure);
     const tables = (["rate", "p99Ms", "cpuUs", "memoryMiB"] as const).map((measure) =>
       tableOf(measure).markdown([
         ...this.#ratioColumns(rows, labelOf(measure), measure),
-        ...(measure === "rate" ? operationColumns(rows, labelOf(measure)) : []),
+        ...(measure === "rate"
+          ? [
+              columnOf("cold ÷", rows, labelOf(measure), (row) => fixed(cold.ratio(row))),
+              ...operationColumns(rows, labelOf(measure)),
+            ]
+          : []),
       ]),
     );
     const caption = "Operations a second with mutual TLS and clients on all members";

@@ -4,14 +4,14 @@ import { gatewayRoutes } from "../../src/server/client-port/json/gateway-routes.
 import { UsageError } from "../../test/support/harness.ts";
 import type { Running } from "../peers/stores.ts";
 
-const PLAIN = { seconds: 1, warmUpSeconds: 4 };
+const PLAIN = { seconds: 1, warmUpSeconds: 2 };
 
 /** Each setting has new clusters, which `fill` of go/requests/data.go prepares. */
 export const SETTINGS = {
   default: PLAIN,
   large: PLAIN,
   login: PLAIN,
-  production: { seconds: 3, warmUpSeconds: 10 },
+  production: { seconds: 3, warmUpSeconds: 5 },
 };
 export type Setting = keyof typeof SETTINGS;
 

@@ -12,7 +12,7 @@ import type { Callers, Row } from "./rows.ts";
 const IDLE = { periodMs: 40, cpuUs: 10_000, maxPeriods: 25 };
 
 /** Work that goes on after a turn, such as a compaction of files, must not slow down the turn of the other store. */
-async function untilIdle(store: Running): Promise<void> {
+export async function untilIdle(store: Running): Promise<void> {
   for (let period = 0; period < IDLE.maxPeriods; period++) {
     const before = totalCpuUs(store);
     await sleep(IDLE.periodMs);
@@ -35,12 +35,22 @@ async function measure(store: Running, callers: Callers, seconds: number): Promi
   };
 }
 
+/** Afterwards the members have their data, but no compiled code and no filled caches. */
+export async function restart(store: Running): Promise<void> {
+  const { cluster } = store;
+  // A leader that stops together with the others would wait for a successor.
+  await Promise.all((await cluster.followers()).map((member) => member.kill("SIGTERM")));
+  await Promise.all(cluster.members.map((member) => member.kill("SIGTERM")));
+  for (const member of cluster.members) member.start();
+  await cluster.leader(60_000);
+}
+
 export interface Plan {
   readonly stores: readonly Running[];
   readonly go: GoClients;
   readonly results: Results;
   readonly seconds: number;
-  /** Quorate runs the row this long before its first turn. */
+  /** Each store runs the row this long before its first turn. */
   readonly warmUpSeconds: number;
   readonly turns: number;
   readonly signal: AbortSignal;
@@ -69,8 +79,7 @@ export async function runRow(
       await attempt(store, async () => {
         const callers = await row.open(store);
         opened.set(store, callers);
-        // Node compiles a function only after thousands of calls. etcd is compiled in advance, and only has to fill its caches.
-        await measure(store, callers, store.isQuorate ? warmUpSeconds : seconds / 2);
+        if (warmUpSeconds > 0) await measure(store, callers, warmUpSeconds);
       });
     }
     for (let turn = 0; turn < turns; turn++) {

@@ -46,9 +46,8 @@ func gets(source func() []pair, isSerializable bool) workload {
 func lists(count int) workload {
 	return func(c *caller) operation {
 		return func() {
-			wanted := keys()[c.random.IntN(keyCount-count+1):][:count]
-			end := slices.Concat(wanted[count-1].key, []byte{0})
-			checkPairs(must(c.Range(ctx, &pb.RangeRequest{Key: wanted[0].key, RangeEnd: end})).Kvs, wanted)
+			wanted, request := c.someKeys(count)
+			checkPairs(must(c.Range(ctx, request)).Kvs, wanted)
 		}
 	}
 }
