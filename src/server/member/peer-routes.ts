@@ -29,7 +29,7 @@ import { DISK_DELAY } from "./cluster/resignation.ts";
 import type { SettingsCheck } from "./cluster/settings-check.ts";
 import { type Versions, versionsJson } from "./cluster/versions.ts";
 import { decodeBatch, encodeBatch, encodeTimes } from "./leases/lease-batch.ts";
-import { RENEWAL, RENEWALS, TIME_TO_LIVE, TIMES_TO_LIVE } from "./leases/lease-questions.ts";
+import { COMMIT_HEADER, RENEWAL, RENEWALS, TIME_TO_LIVE, TIMES_TO_LIVE } from "./leases/lease-questions.ts";
 import type { LeaseRequests } from "./leases/lease-requests.ts";
 import { REACH } from "./readiness/reach.ts";
 import type { ReadinessCheck } from "./readiness/readiness-check.ts";
@@ -230,8 +230,13 @@ async function renewalsAnswer(deps: PeerRouteDeps, body: Buffer, headers: HttpHe
 }
 
 async function timesAnswer(deps: PeerRouteDeps, body: Buffer, headers: HttpHeaders): Promise<PeerHttpAnswer> {
-  const times = await deps.leases.timesToLiveHere(decodeBatch(body), headers);
-  return { status: 200, contentType: "application/octet-stream", body: encodeTimes(times) };
+  const { times, commitIndex } = await deps.leases.timesToLiveHere(decodeBatch(body), headers);
+  return {
+    status: 200,
+    contentType: "application/octet-stream",
+    headers: { [COMMIT_HEADER]: String(commitIndex) },
+    body: encodeTimes(times),
+  };
 }
 
 async function timeToLiveAnswer(deps: PeerRouteDeps, body: Buffer, headers: HttpHeaders): Promise<PeerHttpAnswer> {

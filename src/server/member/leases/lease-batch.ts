@@ -16,6 +16,8 @@ export interface LeaseTime {
   readonly grantedSeconds: number;
   /** In ascending order. */
   readonly keys: readonly string[];
+  /** The leader's commit index when it answered a batch, if it has told that. */
+  readonly commitIndex?: number | undefined;
 }
 
 export type TimeAnswer = LeaseTime | "unknown lease";
@@ -53,14 +55,15 @@ export function encodeTimes(times: readonly BatchOutcome<TimeAnswer>[]): Buffer 
   );
 }
 
-export function decodeTimes(body: Buffer): BatchOutcome<TimeAnswer>[] {
+export function decodeTimes(body: Buffer, commitIndex?: number): BatchOutcome<TimeAnswer>[] {
   const numbers = decodeOutcomes(body);
   const times: BatchOutcome<TimeAnswer>[] = [];
   for (let at = 0; at < numbers.length; at += 2) {
     const [grantedSeconds, remainingSeconds] = [numbers[at] as number, numbers[at + 1] ?? -1];
     if (remainingSeconds < 0) throw new DecodeError("a lease has no remaining time");
     if (grantedSeconds === ASK_AGAIN) times.push(ASK_AGAIN);
-    else times.push(grantedSeconds === 0 ? "unknown lease" : { remainingSeconds, grantedSeconds, keys: [] });
+    else
+      times.push(grantedSeconds === 0 ? "unknown lease" : { remainingSeconds, grantedSeconds, keys: [], commitIndex });
   }
   return times;
 }

@@ -67,14 +67,14 @@ export class LeaseForwarder<Answer> {
     this.#schedule();
   }
 
-  get #usesBatches(): boolean {
+  get usesBatches(): boolean {
     return this.#deps.softState().term !== this.#termWithoutBatches;
   }
 
   #schedule(): void {
     if (this.#isScheduled || this.#queue.size === 0 || this.#requests >= MAX_REQUESTS) return;
     const { env, scope } = this.#deps;
-    if (this.#requests > 0 && this.#usesBatches) {
+    if (this.#requests > 0 && this.usesBatches) {
       this.#pause ??= scope.after(this.#requests * PAUSE_MS, () => this.#sendWaiting());
       return;
     }
@@ -87,7 +87,7 @@ export class LeaseForwarder<Answer> {
     this.#pause?.cancel();
     this.#pause = undefined;
     while (this.#requests < MAX_REQUESTS) {
-      const attempts = this.#take(this.#usesBatches ? LEASES_PER_BATCH : 1);
+      const attempts = this.#take(this.usesBatches ? LEASES_PER_BATCH : 1);
       if (attempts.length === 0) return;
       void this.#send(attempts);
     }
@@ -113,7 +113,7 @@ export class LeaseForwarder<Answer> {
   async #send(attempts: readonly Forwarded<Answer>[]): Promise<void> {
     this.#requests++;
     try {
-      await (this.#usesBatches ? this.#sendBatch(attempts) : this.#sendOne(attempts[0] as Forwarded<Answer>));
+      await (this.usesBatches ? this.#sendBatch(attempts) : this.#sendOne(attempts[0] as Forwarded<Answer>));
       this.#answeredAt = this.#deps.env.now();
     } catch (error) {
       for (const attempt of attempts) attempt.fail(error);

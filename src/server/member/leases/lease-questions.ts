@@ -27,13 +27,19 @@ export function renewalRequest(ID: bigint): Buffer {
   return encode(LeaseKeepAliveRequest, { ID });
 }
 
+/** Of the response to TIMES_TO_LIVE. */
+export const COMMIT_HEADER = "x-quorate-commit";
+
 /** See lease-batch.ts. Members of etcd do not have this route. */
 export const TIMES_TO_LIVE: UntimedQuestion<BatchOutcome<TimeAnswer>[]> = {
   method: "POST",
   path: "/quorate/times-to-live",
   // The response to a full batch has half of this size.
   limits: { isFrequent: true, maxResponseBytes: 128 << 10 },
-  read: ({ body }) => decodeTimes(body),
+  read({ body, headers }) {
+    const commit = String(headers[COMMIT_HEADER]);
+    return decodeTimes(body, /^\d{1,15}$/.test(commit) ? Number(commit) : undefined);
+  },
 };
 
 export const TIME_TO_LIVE: UntimedQuestion<TimeAnswer> = {

@@ -65,16 +65,26 @@ export class LeaseRequests {
     }
   }
 
-  /** The keys of a lease can be of any size, so they do not go into a batch. */
+  /**
+   * The keys of a lease can be of any size, so they do not go into a batch. This member has the leader's keys if it has applied all
+   * that the leader had committed, and the lease was not replaced by another one with its id. Otherwise it asks for the keys.
+   */
   async #timeToLiveThere(
     id: bigint,
     withKeys: boolean,
     limits: CallLimits,
     end: number,
   ): Promise<LeaseTime | undefined> {
-    const found = withKeys
-      ? leadersAnswer(await this.#calls.ask(TIME_TO_LIVE, timeToLiveRequest(id, true), end))
-      : await this.#timeInBatch(id, limits, end);
+    const { leases, appliedIndex } = this.#deps;
+    const known = leases.get(id);
+    if (!withKeys || (known !== undefined && this.#times.usesBatches)) {
+      const time = await this.#timeInBatch(id, limits, end);
+      if (time === "unknown lease") return undefined;
+      if (!withKeys) return time;
+      const isCurrent = appliedIndex() >= (time.commitIndex ?? Infinity) && leases.get(id) === known;
+      if (known !== undefined && isCurrent) return { ...time, keys: known.keys.toArray() };
+    }
+    const found = leadersAnswer(await this.#calls.ask(TIME_TO_LIVE, timeToLiveRequest(id, true), end));
     return found === "unknown lease" ? undefined : found;
   }
 
@@ -114,13 +124,17 @@ export class LeaseRequests {
   }
 
   /** Like `renewAllHere`, for the remaining times. */
-  async timesToLiveHere(ids: readonly bigint[], headers: HttpHeaders): Promise<BatchOutcome<TimeAnswer>[]> {
-    const { clock, changeIndex, appliedIndex } = this.#deps;
+  async timesToLiveHere(
+    ids: readonly bigint[],
+    headers: HttpHeaders,
+  ): Promise<{ times: BatchOutcome<TimeAnswer>[]; commitIndex: number }> {
+    const { clock, changeIndex, appliedIndex, commitIndex } = this.#deps;
     if (!this.#calls.confirms(headers)) await this.#confirmFor(ids, (round) => round);
     if (!clock.leading) throw errors.notLeader;
-    return ids.map((id) =>
+    const times = ids.map((id) =>
       changeIndex(id) > appliedIndex() ? ASK_AGAIN : (this.#timeOf(id, false) ?? "unknown lease"),
     );
+    return { times, commitIndex: commitIndex() };
   }
 
   async #confirmFor(ids: readonly bigint[], wait: (round: Promise<void>) => Promise<void>): Promise<void> {

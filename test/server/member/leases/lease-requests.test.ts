@@ -6,7 +6,7 @@ import { promised } from "../../../../src/api/waiter.ts";
 import { RETRY_MS } from "../../../../src/server/member/leases/leader-calls.ts";
 import { encodeBatch } from "../../../../src/server/member/leases/lease-batch.ts";
 import type { LeaseClock } from "../../../../src/server/member/leases/lease-clock.ts";
-import { RENEWALS, TIMES_TO_LIVE } from "../../../../src/server/member/leases/lease-questions.ts";
+import { COMMIT_HEADER, RENEWALS, TIMES_TO_LIVE } from "../../../../src/server/member/leases/lease-questions.ts";
 import { LeaseRequests } from "../../../../src/server/member/leases/lease-requests.ts";
 import { createPeerRoutes, type PeerRouteDeps } from "../../../../src/server/member/peer-routes.ts";
 import { PeerCallError, type PeerRequest, type PeerResponse } from "../../../../src/server/peer/transport.ts";
@@ -65,7 +65,7 @@ beforeEach(() => {
   const routes = createPeerRoutes({ memberId: 1n, leases: leader } as PeerRouteDeps);
   answer = async ({ method, path, body, headers = {} }) => {
     const served = await routes(method, path, Buffer.from(body ?? []), headers);
-    return { status: served?.status ?? 404, headers: {}, body: Buffer.from(served?.body ?? "") };
+    return { status: served?.status ?? 404, headers: served?.headers ?? {}, body: Buffer.from(served?.body ?? "") };
   };
 });
 
@@ -108,8 +108,8 @@ async function renewed(...args: Parameters<typeof keepAlive>): Promise<unknown> 
   return renewal.state;
 }
 
-async function timed(id = 7n): Promise<unknown> {
-  const call = track(follower.timeToLive(id, false, PATIENT));
+async function timed(id = 7n, withKeys = false): Promise<unknown> {
+  const call = track(follower.timeToLive(id, withKeys, PATIENT));
   await env.settle();
   return call.state;
 }
@@ -131,12 +131,12 @@ describe("G-13: a follower asks the leader", () => {
     // The remaining time is rounded down.
     await env.advance(2_001);
     const found = { remainingSeconds: 7, grantedSeconds: 10 };
-    expect(await follower.timeToLive(-7n, true, PATIENT)).toEqual({ ...found, keys: ["a", "b"] });
-    expect(await timed(-7n)).toEqual({ ...found, keys: [] });
+    expect(await timed(-7n, true)).toMatchObject({ ...found, keys: ["a", "b"] });
+    expect(await timed(-7n)).toMatchObject({ ...found, keys: [] });
     expect(await follower.timeToLive(8n, true, PATIENT)).toBeUndefined();
     expect(await renewed(follower, 8n, PATIENT)).toBe(0);
     expect(asked).toEqual(
-      ["/leases/internal", "/quorate/times-to-live", "/leases/internal", "/quorate/renewals"].map(
+      ["/quorate/times-to-live", "/quorate/times-to-live", "/leases/internal", "/quorate/renewals"].map(
         (path) => `POST ${path} of 1`,
       ),
     );
@@ -405,7 +405,8 @@ describe("a follower forwards its waiting renewals together", () => {
 
 describe("a follower asks for remaining times together", () => {
   const timeOf = (id = 7n) => follower.timeToLive(id, false, PATIENT);
-  const time = (remainingSeconds: number, grantedSeconds: number) => ({ remainingSeconds, grantedSeconds, keys: [] });
+  const time = (remainingSeconds: number, grantedSeconds: number) =>
+    expect.objectContaining({ remainingSeconds, grantedSeconds, keys: [] });
 
   beforeEach(() => grant(7n, 5, ["a"]));
 
@@ -415,6 +416,26 @@ describe("a follower asks for remaining times together", () => {
     const all = track(Promise.all([7n, 9n, -8n, 7n].map(timeOf)));
     await env.settle();
     expect([all.state, asked.length]).toEqual([[time(0, 5), undefined, time(55, 60), time(0, 5)], 1]);
+  });
+
+  test.each([
+    [
+      "the follower has not applied the leader's commit",
+      (response: PeerResponse) => ({ ...response, headers: { [COMMIT_HEADER]: "11" } }),
+    ],
+    ["the leader tells no commit", (response: PeerResponse) => ({ ...response, headers: {} })],
+    [
+      "the lease is replaced meanwhile",
+      (response: PeerResponse) => {
+        leases.grant(7n, 5, 0, ["a"]);
+        return response;
+      },
+    ],
+  ])("the keys come from the leader if %s", async (_, change) => {
+    const serve = answer;
+    answer = async (request) => change(await serve(request));
+    expect(await timed(7n, true)).toMatchObject({ keys: ["a"] });
+    expect(asked).toEqual(["POST /quorate/times-to-live of 1", "POST /leases/internal of 1"]);
   });
 
   test("a call does not share a request that left before it", async () => {
