@@ -15,7 +15,9 @@ import { withSection } from "./results-page.ts";
 
 /** Each program, and the minutes that it takes on two cores. A program with `--save` writes its sections itself. */
 const SECTIONS = {
-  requests: ["requests.ts --save", 22],
+  requests: ["requests.ts --save", 40],
+  capacity: ["capacity.ts", 4],
+  "light-load": ["light-load.ts", 9],
   fleet: ["fleet.ts", 3],
   peers: ["peers.ts --picture bench/peers.svg", 7],
   "prefix-quotas": ["prefix-quotas.ts", 4],
@@ -27,7 +29,7 @@ const OVERTIME_MINUTES = 5;
 
 const USAGE = `usage: node --import tsx bench/figures.ts [SECTION...]
 
-Builds the single executable, installs the other stores and the Node of the release, and measures all of bench/results.md again, in about an hour.
+Builds the single executable, installs the other stores and the Node of the release, and measures all of bench/results.md again, in about an hour and a half.
 Needs Linux, Go, Java, Maven, Python and an idle machine. Exits with 1 if a program fails.
 The sections are: ${NAMES.join(", ")}.
 Further words in the same argument go to the section's program, as in "peers --rounds 1".`;

@@ -14,12 +14,13 @@ import { chosenStores, STORE_OPTIONS, STORE_USAGE } from "./production/cluster.t
 const PARTS = [...Object.keys(WORKLOADS), "restart"];
 const USAGE = `usage: node --import tsx bench/light-load.ts [options] [PART...]
 
-Measures the CPU time of new clusters under a light load, and a restart with a small part of a core. Takes about seven minutes.
+Measures the CPU time of new clusters under a light load, and a restart with a small part of a core. Takes about nine minutes.
 The parts are: ${PARTS.join(", ")}. The restart needs control groups.
 ${STORE_USAGE}
   --turns N          new clusters of each store in each part (3)`;
 
 const PERIOD_SECONDS = 15;
+const SETTLE_SECONDS = 4;
 const IDLE_SECONDS = 8;
 const RESTART_CORES = 0.15;
 
@@ -32,7 +33,7 @@ async function perform(
 ): Promise<void> {
   const [since, count] = [performance.now(), PERIOD_SECONDS * perSecond];
   const calls = Array.from({ length: count }, async (_, n) => {
-    await sleep(since + (1_000 * (n + shift)) / perSecond - performance.now());
+    await sleep(Math.max(0, since + (1_000 * (n + shift)) / perSecond - performance.now()));
     await step(first * count + n, cluster.client(cluster.member(n % cluster.members.length)));
   });
   await Promise.all(calls);
@@ -40,6 +41,8 @@ async function perform(
 
 /** All stores run at the same time, so a change in the speed of the machine affects them alike. */
 async function measureLoad(name: string, workload: Workload, stores: readonly Running[], table: Table): Promise<void> {
+  // Otherwise the cluster that has started last would be charged with the rest of its start.
+  await sleep(1_000 * SETTLE_SECONDS);
   const activities = await Promise.all(stores.map(({ cluster }) => workload(cluster)));
   const period = (number: number) =>
     Promise.all(
@@ -61,8 +64,8 @@ async function measureLoad(name: string, workload: Workload, stores: readonly Ru
   await period(1);
   await measure(`after ${2 * PERIOD_SECONDS} s`, () => period(2));
   for (const store of stores) table.add(less(`${name}: MiB of a member`), store, meanMemoryMiB(store));
-  // The stores flush their last writes.
-  await sleep(2_000);
+  // The stores flush their last writes, and return memory.
+  await sleep(1_000 * IDLE_SECONDS);
   await measure("idle afterwards", () => sleep(1_000 * IDLE_SECONDS));
 }
 

@@ -16,6 +16,11 @@ export interface Engine {
 const MIB = 1024 ** 2;
 const OWN_HEAP_LIMIT = /--max[-_]old[-_]space[-_]size(?:=(\d+))?/g;
 
+/** These versions do not use Maglev, V8's quick compiler. */
+const OLD_ENGINE = /^v(20|22)\./;
+/** By default, a lightly loaded member runs unoptimized code for minutes. A later start of TurboFan would lower the capacity. */
+const COMPILER_FLAGS = ["--invocation-count-for-maglev=60", "--minimum-invocations-after-ic-update=60"];
+
 export function thisEngine(options: string): Engine {
   return { version: process.version, platform: process.platform, options, memoryBytes: memoryOfMachine() };
 }
@@ -39,6 +44,7 @@ export function tuningFlags(engine: Engine): string[] {
     "--no-allocation-site-pretenuring",
     // Between two bursts, no object of a request is alive. A collection would drop their shapes, and the code compiled for them.
     "--retain-maps-for-n-gc=1000",
+    ...(OLD_ENGINE.test(engine.version) ? [] : COMPILER_FLAGS),
   ];
 }
 

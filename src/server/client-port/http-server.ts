@@ -86,7 +86,8 @@ async function serve(
 ): Promise<void> {
   response.on("error", (error) => logger.debug({ url: request.url, error: String(error) }, "HTTP response failed"));
   const gone = new AbortController();
-  response.once("close", () => gone.abort());
+  // An abort creates an exception, which takes a tenth of the time of a probe.
+  response.once("close", () => response.writableEnded || gone.abort());
   const { method = "GET", url: target = "/", headers } = request;
   const plain = { method, target, origin: headers.origin, acceptsGzip: acceptsGzip(headers["accept-encoding"]) };
   const answer = await answerPlain(handle, plain, gone.signal, logger);
