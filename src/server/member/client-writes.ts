@@ -108,7 +108,9 @@ export class ClientWrites {
       for (const access of accessesOf(leases, command)) this.#access.check(call, access);
     };
     const bytes = sizeInternalRaftRequest(command) + WAITING_OVERHEAD_BYTES;
-    quotas.queue(growth, { command, call, bytes, prepare, submit }).catch((error: unknown) => waiter.fail(error));
+    const queue = () => quotas.queue(growth, { command, call, bytes, prepare, submit });
+    if (isDenied) this.#wait(command, waiter, () => prepare().then(queue));
+    else queue().catch((error: unknown) => waiter.fail(error));
   }
 
   #submitWithinStore(command: Command, call: Call, waiter: Waiter<unknown>, caller: Caller): void {

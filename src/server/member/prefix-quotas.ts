@@ -49,8 +49,8 @@ const UNITS = ["keys", "bytes"] as const;
  * Limits the current keys of prefixes. The member that receives a write checks it before it enters the log, so the state does not
  * depend on the setting. The keys are counted in the background after the start, and the store then follows their changes.
  *
- * The rule: a write that can add to a prefix must leave it within its limit. It is not enough that the write adds nothing to the
- * current state. Transactions at several members may delete the same key, or take another branch, and would do so without end.
+ * The rule: a write that can add to a prefix needs a prefix that is within its limit before and after it. It is not enough that the write
+ * adds nothing to the current state. Transactions may delete the same key at several members, or take another branch, without end.
  */
 export class PrefixQuotas implements Part {
   readonly #deps: PrefixQuotaDeps;
@@ -130,7 +130,7 @@ export class PrefixQuotas implements Part {
         const account = this.#accountOf(part);
         for (const unit of UNITS.filter((each) => part[each] > 0)) {
           const added = net.find(({ tally }) => tally === part.tally)?.[unit] ?? 0;
-          if (added > account.room(unit)) throw account.refusal(unit, added);
+          if (Math.max(0, added) > account.room(unit)) throw account.refusal(unit, added);
           if (added + account.reserved(unit) > account.room(unit)) blocking = account;
         }
       }

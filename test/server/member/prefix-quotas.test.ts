@@ -114,7 +114,10 @@ test("a transaction that takes another branch than in its check exceeds the limi
   await start("/a/=0keys");
   for (const round of ["1", "2", "3"]) {
     const isSet = compare("/flag", CompareCompareTarget.VALUE, 0, { kind: "value", value: Buffer.from(round) });
-    await submit(put("/flag", round), txn({ compare: [isSet], success: [op.put(`/a/${round}`)] }));
+    await submit(
+      put("/flag", round),
+      txn({ compare: [isSet], success: [op.put(`/a/${round}`)], failure: [op.del("/a/", "/a0")] }),
+    );
   }
   expect(usedKeys()[0]).toBeLessThanOrEqual(1);
 });

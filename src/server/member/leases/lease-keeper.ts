@@ -1,3 +1,4 @@
+import { lastIndex } from "../../../../raft/log.ts";
 import { commitIndex, isConfirmedBy } from "../../../../raft/raft.ts";
 import type { Entry, SoftState } from "../../../../raft/types.ts";
 import { hexId } from "../../../api/ids.ts";
@@ -73,6 +74,7 @@ export class LeaseKeeper implements Part {
       memberId: replicator.memberId,
       isConfirmedBy: (follower, term) => isConfirmedBy(raft, follower, term),
       commitIndex: () => commitIndex(raft),
+      lastIndex: () => lastIndex(raft.log),
       // A member that does not lead refuses the request, so it need not search its log.
       changeIndex: (id) => (this.clock.leading ? changes.indexOf(id) : commitIndex(raft)),
       appliedIndex: () => machine.appliedIndex,

@@ -16,6 +16,7 @@ export interface LeaseRequestsDeps extends LeaderCallsDeps, ClientRenewalsDeps {
   readonly leases: Leases;
   readonly confirmLeadership: () => Promise<void>;
   readonly commitIndex: () => number;
+  readonly lastIndex: () => number;
 }
 
 /** Calls in batches of followers that wait for a confirmation. Each takes about 50 bytes. */
@@ -75,8 +76,9 @@ export class LeaseRequests {
     limits: CallLimits,
     end: number,
   ): Promise<LeaseTime | undefined> {
-    const { leases, appliedIndex } = this.#deps;
-    const known = leases.get(id);
+    const { leases, appliedIndex, lastIndex } = this.#deps;
+    // A member that has entries to apply would probably have to ask twice.
+    const known = appliedIndex() < lastIndex() ? undefined : leases.get(id);
     if (!withKeys || (known !== undefined && this.#times.usesBatches)) {
       const time = await this.#timeInBatch(id, limits, end);
       if (time === "unknown lease") return undefined;

@@ -87,6 +87,7 @@ function requestsOf(ownClock: LeaseClock, softState: () => SoftState): LeaseRequ
     memberId: 0xf2n,
     isConfirmedBy: (id, term) => id === 0xf2n && term === confirmingTerm,
     commitIndex: () => commitIndex,
+    lastIndex: () => commitIndex,
     changeIndex: () => commitIndex,
     appliedIndex: () => appliedIndex,
     requestTimeoutMs: REQUEST_MS,
