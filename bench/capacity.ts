@@ -29,7 +29,7 @@ const LOADS = [
 
 const CALLS: Readonly<Record<string, (file: string) => RepeatedCall>> = {
   puts: (file) => repeatedCall(rpcs.KVPut, { key: KEY, value: Buffer.alloc(200, "v") }, file),
-  gets: (file) => repeatedCall(rpcs.KVRange, { key: KEY }, file),
+  gets: (file) => repeatedCall(rpcs.KVRange, { key: KEY }, file, KEY.length + 200),
 };
 
 async function rateOf(
@@ -67,7 +67,11 @@ await runProgram(USAGE, async (signal) => {
         }
       }
       for (const store of stores)
-        table.add(less(`MiB of a member afterwards: cluster of ${members}`), store, meanMemoryMiB(store));
+        table.add(
+          less(`MiB of a member with the history of its puts: cluster of ${members}`),
+          store,
+          meanMemoryMiB(store),
+        );
     });
   }
   const { cpu, cores } = machine();

@@ -107,7 +107,10 @@ await runProgram(USAGE, async (signal) => {
       await withClusters(chosenStores(values), async (stores) => {
         const workload = WORKLOADS[part];
         if (workload !== undefined) return await measureLoad(part, workload, stores, table);
-        for (const store of stores) await measureRestart(store, table);
+        for (const store of stores)
+          await measureRestart(store, table).catch((error: unknown) =>
+            table.omit(`a restart of ${store.title}`, error),
+          );
       });
     }
   }

@@ -1,5 +1,12 @@
 /** Requests at fixed rates, which do not depend on the speed of the store. */
-import { Compare, CompareCompareTarget, PutRequest, WatchCreateRequest } from "../../proto/generated/etcdserverpb.ts";
+import assert from "node:assert/strict";
+import {
+  Compare,
+  CompareCompareTarget,
+  PutRequest,
+  WatchCreateRequest,
+  type WatchResponse,
+} from "../../proto/generated/etcdserverpb.ts";
 import { rpcs } from "../../proto/generated/services.ts";
 import type { ApiClient } from "../../test/support/client.ts";
 import type { Cluster } from "../../test/support/cluster.ts";
@@ -16,20 +23,27 @@ const SMALL = Buffer.alloc(200, "s");
 const OBJECT = Buffer.alloc(2_000, "o");
 const OBJECTS = 200;
 const KINDS = 20;
+/** The events of so many updates may be on their way. */
+const LATE_UPDATES = 50;
 
 const objectKey = (n: number): string => `/registry/kind-${n % KINDS}/${n % OBJECTS}`;
 const kindRange = (n: number) => ({ key: `/registry/kind-${n % KINDS}/`, rangeEnd: `/registry/kind-${n % KINDS}0` });
 
-function putIf(client: ApiClient, modRevision: number, put: Partial<PutRequest> & { readonly key: string }) {
+async function putIf(client: ApiClient, modRevision: number, put: Partial<PutRequest> & { readonly key: string }) {
   const targetUnion = { kind: "modRevision" as const, value: modRevision };
-  return client.unary(rpcs.KVTxn, {
+  const { succeeded } = await client.unary(rpcs.KVTxn, {
     compare: [Compare.create({ key: put.key, target: CompareCompareTarget.MOD, targetUnion })],
     success: [{ request: { kind: "requestPut", value: PutRequest.create(put) } }],
   });
+  assert(succeeded, `${put.key} was not written`);
 }
 
 /** An API server at each member watches all kinds, updates objects, writes events with a lease, reads, and checks the health. */
 const kubernetes: Workload = async (cluster) => {
+  await Promise.all(
+    Array.from({ length: OBJECTS }, (_, n) => putIf(cluster.client(), 0, { key: objectKey(n), value: OBJECT })),
+  );
+  let [updates, events] = [0, 0];
   for (const client of cluster.clients) {
     // The stream fails when the cluster is destroyed.
     const watch = client.watch().on("error", () => undefined);
@@ -37,12 +51,15 @@ const kubernetes: Workload = async (cluster) => {
       const value = WatchCreateRequest.create({ ...kindRange(n), prevKv: true });
       watch.write({ requestUnion: { kind: "createRequest", value } });
     }
-    watch.resume();
+    watch.on("data", (response: WatchResponse) => {
+      events += response.events.length;
+    });
   }
   const { ID: lease } = await cluster.client().unary(rpcs.LeaseLeaseGrant, { TTL: 3_600 });
   const update = async (n: number, client: ApiClient) => {
     const key = objectKey(n);
     await putIf(client, (await client.get(key))?.modRevision ?? 0, { key, value: OBJECT });
+    assert(events >= cluster.members.length * (++updates - LATE_UPDATES), "the watches miss events");
   };
   return [
     { perSecond: 10, step: update },

@@ -1,5 +1,9 @@
 /** Lets the stores take turns in each row, and measures what their members spend. */
+
 import { setTimeout as sleep } from "node:timers/promises";
+import { Code } from "../../src/api/errors.ts";
+import type { ApiClient, ServiceError } from "../../test/support/client.ts";
+import { until } from "../../test/support/until.ts";
 import { meanMemoryMiB, totalCpuUs } from "../peers/costs.ts";
 import type { Running } from "../peers/stores.ts";
 import { rounded } from "../peers/table.ts";
@@ -36,13 +40,16 @@ async function measure(store: Running, callers: Callers, seconds: number): Promi
 }
 
 /** Afterwards the members have their data, but no compiled code and no filled caches. */
-export async function restart(store: Running): Promise<void> {
-  const { cluster } = store;
-  // A leader that stops together with the others would wait for a successor.
-  await Promise.all((await cluster.followers()).map((member) => member.kill("SIGTERM")));
+export async function restart({ cluster }: Running): Promise<void> {
   await Promise.all(cluster.members.map((member) => member.kill("SIGTERM")));
   for (const member of cluster.members) member.start();
-  await cluster.leader(60_000);
+  // A cluster with users refuses this read, but only when it serves.
+  const serves = (client: ApiClient) =>
+    client.get("key").then(
+      () => true,
+      (error: ServiceError) => error.code === Code.InvalidArgument,
+    );
+  for (const client of cluster.clients) await until("a member serves again", () => serves(client));
 }
 
 export interface Plan {
@@ -79,7 +86,8 @@ export async function runRow(
       await attempt(store, async () => {
         const callers = await row.open(store);
         opened.set(store, callers);
-        if (warmUpSeconds > 0) await measure(store, callers, warmUpSeconds);
+        // Without a warm-up, each caller still makes one call, which ends its preparation.
+        await measure(store, callers, warmUpSeconds);
       });
     }
     for (let turn = 0; turn < turns; turn++) {

@@ -18,9 +18,11 @@ func (c *caller) someKeys(count int) ([]pair, *pb.RangeRequest) {
 }
 
 func pastGets(c *caller) operation {
-	revision := c.revision()
+	pairs := drawPairs(c.ownPrefix(), 1000, valueBytes)
+	revision := store(c.client, pairs)
+	must(c.DeleteRange(ctx, &pb.DeleteRangeRequest{Key: []byte(c.ownPrefix()), RangeEnd: endOf(c.ownPrefix())}))
 	return func() {
-		one := c.pick(keys())
+		one := c.pick(pairs)
 		checkPairs(must(c.Range(ctx, &pb.RangeRequest{Key: one.key, Revision: revision})).Kvs, []pair{one})
 	}
 }
@@ -64,14 +66,18 @@ func exchanges(c *caller) operation {
 		one := c.pick(keys())
 		response := must(c.Put(ctx, &pb.PutRequest{Key: one.key, Value: one.value, PrevKv: true}))
 		checkPairs([]*mvccpb.KeyValue{response.PrevKv}, []pair{one})
+		expect("age of a previous value", response.PrevKv.ModRevision < response.Header.Revision, true)
 	}
 }
 
 func touches(c *caller) operation {
 	var last pair
+	var revision int64
 	c.finishTurn = func() { checkPairs(must(c.client.Get(ctx, string(last.key))).Kvs, []pair{last}) }
 	return func() {
 		last = c.pick(keys())
-		must(c.Put(ctx, &pb.PutRequest{Key: last.key, IgnoreValue: true}))
+		previous := revision
+		revision = must(c.Put(ctx, &pb.PutRequest{Key: last.key, IgnoreValue: true})).Header.Revision
+		expect("growth of the revision", revision > previous, true)
 	}
 }

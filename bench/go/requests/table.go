@@ -21,7 +21,7 @@ var table = []row{
 	{both, "get", "default", 16, "Range", "Read a key.", gets(keys, false)},
 	{"grpc", "get-1", "default", 1, "Range", "Read a key.", gets(keys, false)},
 	{"grpc", "get-serializable", "default", 16, "Range", "Read a key without asking the leader.", gets(keys, true)},
-	{"grpc", "get-past", "default", 16, "Range", "Read a key at a given revision.", pastGets},
+	{"grpc", "get-past", "default", 16, "Range", "Read a deleted key at an earlier revision.", pastGets},
 	{"grpc", "txn-read", "default", 16, "Txn", "Read 5 keys in a transaction.", readTxns},
 	{"grpc", "list-last", "default", 16, "Range", "Read the last of 50 keys, by sorting them in descending order.", lastKeys},
 	{"grpc", "list-changed", "default", 4, "Range", "Read those of 5,000 keys that have changed since a revision, which are none.", changedKeys},
