@@ -78,6 +78,10 @@ test("only a new cluster compacts before the quota without being asked, and an u
   expect(await valueWith({ variables: [] }, "--is-upgrade")).toBeUndefined();
   expect(await valueWith(on, "--is-upgrade")).toBe("true");
   expect(await valueWith(on, "--is-upgrade", "--set=settings.auto-compaction-before-quota=false")).toBe("false");
+  // A failed upgrade can leave the release without its StatefulSet.
+  await using api = await startKubernetesApi({});
+  const installed = await render("--dry-run=server", "--disable-openapi-validation", `--kubeconfig=${api.kubeconfig}`);
+  expect(await valueWith({ annotations: installed.Service.metadata.annotations }, "--is-upgrade")).toBe("true");
   // Tools that only render the chart also upgrade this way.
   expect((await environment())[name]).toBeUndefined();
   expect((await environment("--set=settings.auto-compaction-before-quota=true"))[name]).toBe("true");
@@ -298,6 +302,12 @@ test.each([
   expect(code).toBe(1);
   expect(stderr).toContain(`Either protect it: ${remedy} (`);
   expect(stderr).toContain("--set insecure=true");
+});
+
+test("the refusal of an open release does not advise a secret, which would enable nothing", async () => {
+  const { code, stderr } = await template("--is-upgrade", "--set=insecure=false");
+  expect(code).toBe(1);
+  expect(stderr).toContain("auth.existingSecret enables no authentication in an existing cluster");
 });
 
 test.each([

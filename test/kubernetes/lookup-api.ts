@@ -10,6 +10,8 @@ import { freePorts } from "../support/ports.ts";
 export interface Existing {
   /** Those of the StatefulSet. Undefined if there is none. */
   readonly variables?: readonly { readonly name: string; readonly value: string }[];
+  /** Those of the headless service. */
+  readonly annotations?: object;
   readonly claims?: readonly string[];
   /** Further fields of the StatefulSet's `spec`. */
   readonly spec?: object;
@@ -22,7 +24,7 @@ const KINDS = {
   "policy/v1": ["PodDisruptionBudget"],
 };
 
-function answersOf({ variables, claims = [], spec }: Existing): Record<string, object | undefined> {
+function answersOf({ variables, annotations, claims = [], spec }: Existing): Record<string, object | undefined> {
   const groups = Object.keys(KINDS)
     .filter((groupVersion) => groupVersion !== "v1")
     .map((groupVersion) => ({ name: groupVersion.split("/")[0], versions: [{ groupVersion, version: "v1" }] }));
@@ -39,6 +41,11 @@ function answersOf({ variables, claims = [], spec }: Existing): Record<string, o
       apiVersion: "v1",
       kind: "PersistentVolumeClaimList",
       items: claims.map((name) => ({ metadata: { name } })),
+    },
+    "/api/v1/namespaces/shop/services/db-quorate-headless": annotations && {
+      apiVersion: "v1",
+      kind: "Service",
+      metadata: { name: "db-quorate-headless", namespace: "shop", annotations },
     },
     "/apis/apps/v1/namespaces/shop/statefulsets/db-quorate": variables && {
       apiVersion: "apps/v1",

@@ -85,6 +85,9 @@ without earlier volumes turns it on. In `helm template` every release looks new,
   {{- $existing := lookup "apps/v1" "StatefulSet" .Release.Namespace $name -}}
   {{- if $existing -}}
     {{- range (first $existing.spec.template.spec.containers).env }}{{ if eq .name $variable }}{{ .value }}{{ end }}{{ end -}}
+  {{- else if .Release.IsUpgrade -}}
+    {{- /* An upgrade has failed after replace-all-pods.yaml had deleted the StatefulSet. */ -}}
+    {{- lookup "v1" "Service" .Release.Namespace (include "quorate.headless" .) | dig "metadata" "annotations" "compacts-before-quota" "" -}}
   {{- else if and .Release.IsInstall (not .Values.replicaOf) -}}
     {{- $claims := lookup "v1" "PersistentVolumeClaim" .Release.Namespace "" -}}
     {{- $isNew := not (empty $claims) -}}

@@ -74,8 +74,10 @@ It cannot choose a new selector by itself either: under `helm template`, the ser
 {{- if not (include "quorate.tlsSecret" .) }}
   {{- $open = append $open "for peers, set tls.existingSecret or tls.certManager.issuerRef" }}
 {{- end }}
-{{- if and $open (not .Values.insecure) }}
-  {{- fail (printf "other pods could read and change all data of this cluster. Either protect it: %s (see \"With TLS and users\" in docs/kubernetes.md). Or accept that with --set insecure=true, which also keeps an existing release as it is" (join "; " $open)) }}
+{{- if and $open (not .Values.insecure) .Release.IsUpgrade }}
+  {{- fail "other pods could read and change all data of this cluster. If the release has had TLS and users, keep their values. Otherwise add --set insecure=true, which keeps it as it is. An upgrade cannot turn TLS on, and auth.existingSecret enables no authentication in an existing cluster: see \"Enable authentication\" in docs/secure.md" }}
+{{- else if and $open (not .Values.insecure) }}
+  {{- fail (printf "other pods could read and change all data of this cluster. Either protect it: %s (see \"With TLS and users\" in docs/kubernetes.md). Or accept that with --set insecure=true" (join "; " $open)) }}
 {{- end }}
 
 {{- /* `lookup` finds nothing in `helm template`, and `helm rollback` renders nothing. */ -}}

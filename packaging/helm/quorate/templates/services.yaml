@@ -13,7 +13,9 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ include "quorate.headless" . }}
-  {{- include "quorate.metadataWith" (dict "top" . "labels" (dict "app.kubernetes.io/component" "members")) | nindent 2 }}
+  {{- $kept := dict }}
+  {{- with include "quorate.compactsBeforeQuota" . }}{{ $kept = dict "compacts-before-quota" . }}{{ end }}
+  {{- include "quorate.metadataWith" (dict "top" . "labels" (dict "app.kubernetes.io/component" "members") "annotations" $kept) | nindent 2 }}
 spec:
   clusterIP: None
   # Members must find each other to become ready.
