@@ -75,7 +75,7 @@ It cannot choose a new selector by itself either: under `helm template`, the ser
   {{- $open = append $open "for peers, set tls.existingSecret or tls.certManager.issuerRef" }}
 {{- end }}
 {{- if and $open (not .Values.insecure) .Release.IsUpgrade }}
-  {{- fail "other pods could read and change all data of this cluster. If the release has had TLS and users, keep their values. Otherwise add --set insecure=true, which keeps it as it is. An upgrade cannot turn TLS on, and auth.existingSecret enables no authentication in an existing cluster: see \"Enable authentication\" in docs/secure.md" }}
+  {{- fail "other pods could read and change all data of this cluster. If the release has had TLS and users, keep their values. Otherwise add --set insecure=true, which keeps it as it is. An upgrade cannot turn TLS on, and auth.existingSecret enables no authentication in an existing cluster: see docs/secure.md#enable-authentication-users-and-roles" }}
 {{- else if and $open (not .Values.insecure) }}
   {{- fail (printf "other pods could read and change all data of this cluster. Either protect it: %s (see \"With TLS and users\" in docs/kubernetes.md). Or accept that with --set insecure=true" (join "; " $open)) }}
 {{- end }}
