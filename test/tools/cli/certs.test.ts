@@ -327,3 +327,20 @@ test("a role that would have no effect is refused", async () => {
   fs.writeFileSync(at("a/quorate.yaml"), "name: a\n");
   await expectRefusal("b=db2 --replica b", 'a replica needs "join"');
 });
+
+test.each([
+  ["10.0.0.1", "http://127.0.0.1:9,http://10.0.0.1:9", "10.0.0.4", "http://127.0.0.1:9,http://10.0.0.4:9"],
+  ["10.0.0.1", "http://10.0.0.1:9", "[fd00::4]", "http://[fd00::4]:9"],
+  ["10.0.0.1", "http://0.0.0.0:9", "db4", "http://0.0.0.0:9"],
+  ["127.0.0.1", "http://127.0.0.1:9", "10.0.0.4", "http://127.0.0.1:9"],
+  ["10.0.0.1", "http://10.0.0.1:9", "db4", undefined],
+  ["10.0.0.1", "http://10.0.0.1:9", "192.0.2.4", undefined],
+  ["db1", "http://10.0.0.1:9", "db4", undefined],
+])("after a member at %s that listens on %s, one at %s listens on %s", async (first, urls, host, expected) => {
+  const keys = ["listen-metrics-urls", "listen-client-http-urls"];
+  await certs(`m1=${first}`);
+  for (const key of keys) fs.appendFileSync(at("m1/quorate.yaml"), `${key}: ${urls}\n`);
+  const out = await certs(`m4=${host}`);
+  expect(keys.map((key) => parse(read("m4/quorate.yaml"))[key])).toEqual([expected, expected]);
+  expect(out.includes("was left out")).toBe(expected === undefined);
+});

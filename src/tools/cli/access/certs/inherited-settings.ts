@@ -4,6 +4,7 @@ import { basename, dirname } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { type Document, isMap, isPair, parseDocument, visit } from "yaml";
 import type { Folder } from "./folder.ts";
+import { counterpartOf } from "./inherited-urls.ts";
 import { ROLE_SETTINGS, type Role } from "./roles.ts";
 import { SERVICE_AUDIT_LOG, SERVICE_DATA } from "./service.ts";
 
@@ -29,6 +30,8 @@ const ISSUED = ["tls.crt", "tls.key", "ca.crt", "trusted-ca.crt"];
 const OWN_FILE = /^(peer-)?(client-)?(cert|key)-file$/;
 
 const hostOf = (url: unknown): string | undefined => /\/\/([^,]*):\d+/.exec(String(url))?.[1];
+
+const urlsIn = (value: unknown): string[] => String(value ?? "").match(/[^,\s]+/g) ?? [];
 
 /** Writes `file` with the settings of the first model. Returns what the user should know. */
 export function inheritSettings(folder: Folder, models: readonly string[], file: string, own: Identity): string[] {
@@ -99,7 +102,7 @@ function adapt(folder: Folder, model: string, own: Identity) {
   const document = read(folder, model);
   const before: Record<string, unknown> = document.toJS();
   const peerUrl = own["initial-advertise-peer-urls"];
-  const oldHost = hostOf(before["initial-advertise-peer-urls"]);
+  const [oldPeerUrl = ""] = urlsIn(before["initial-advertise-peer-urls"]);
   const oldName = namePatternOf(folder, model, document);
   const asWord = new RegExp(`(?<![\\p{L}\\d])${oldName}(?![\\p{L}\\d])`, "gu");
   const asFolder = new RegExp(`(?<=^|[/\\\\=])${oldName}([/\\\\])([^/\\\\,]+)(?=,|$)`, "gu");
@@ -115,8 +118,6 @@ function adapt(folder: Folder, model: string, own: Identity) {
       if (role === "key" || typeof value !== "string" || SERVICE_PATHS.includes(value)) return;
       const key = String(path.findLast(isPair)?.key);
       if (OWN_PATHS.includes(key)) node.value = value.replace(asWord, own.name);
-      else if (OWN_URLS.includes(key))
-        node.value = value.replaceAll(`//${oldHost}:`, `//${hostOf(own["listen-peer-urls"])}:`);
       else if (OWN_FILE.test(key) && value !== "") {
         const isInFolder = value.search(asFolder) >= 0;
         node.value = isInFolder ? value.replace(asFolder, `${own.name}$1$2`) : value.replace(asWord, own.name);
@@ -132,6 +133,18 @@ function adapt(folder: Folder, model: string, own: Identity) {
       }
     },
   });
+  for (const key of OWN_URLS.filter((each) => urlsIn(before[each]).length > 0)) {
+    const urls = urlsIn(before[key]).flatMap((url) => {
+      const counterpart = counterpartOf(url, oldPeerUrl, peerUrl);
+      if (counterpart === undefined)
+        notes.push(
+          `${url} belongs to ${dirname(model)}, and was left out: add a private IP address of ${own.name} to its ${key}`,
+        );
+      return counterpart ?? [];
+    });
+    if (urls.length === 0) document.delete(key);
+    else document.set(key, [...new Set(urls)].join());
+  }
   for (const key of [...ONE_TIME, ...ROLE_SETTINGS]) document.delete(key);
   for (const [key, value] of Object.entries(own)) document.set(key, value);
   if (!before["join"]) {
