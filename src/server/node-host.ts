@@ -103,7 +103,7 @@ export async function createNodeHost(
   let store: Backend | undefined;
   const certificates = clients ? [clients, peers] : [peers];
   const withFiles = withDiskMetrics(ofProcess, () => measureDiskUse(config), log);
-  const processMetrics = withCertificateMetrics(withMemoryMetrics(withFiles, pressure, limits), certificates);
+  const processMetrics = withCertificateMetrics(withMemoryMetrics(withFiles, pressure, limits), certificates, env);
   const maxConnections = { clients: room.clients - forMetrics, metrics: forMetrics };
   const common = { env, logger: log, auditLog };
   let describe: (() => Source) | undefined;
@@ -147,6 +147,7 @@ export async function createNodeHost(
   const expiryWatches = certificates
     .filter((files) => files.config.selfSigned === undefined && files.current().expiries.length > 0)
     .map((files) => watchExpiries(() => files.current().expiries, env, log));
+  if (clients) expiryWatches.push(clients.clients.watch(env));
   return {
     env,
     log,

@@ -9,9 +9,9 @@ export interface Expiry extends NamedFile {
   readonly endsAt: number;
 }
 
-const HOUR_MS = 3_600_000;
-const DAY_MS = 24 * HOUR_MS;
-const WARNING_MS = 14 * DAY_MS;
+export const HOUR_MS = 3_600_000;
+export const DAY_MS = 24 * HOUR_MS;
+export const WARNING_MS = 14 * DAY_MS;
 
 const endOf = ({ validTo }: X509Certificate): number => Date.parse(validTo);
 

@@ -25,6 +25,15 @@ export class ShownCertificate {
     this.#all = all;
   }
 
+  /** In milliseconds since 1970. */
+  get startsAt(): number {
+    return Date.parse(this.#certificate.validFrom);
+  }
+
+  get endsAt(): number {
+    return Date.parse(this.#certificate.validTo);
+  }
+
   /** If there are several, the last one, as in etcd. */
   get commonName(): string {
     const { subject = "" } = this.#certificate;

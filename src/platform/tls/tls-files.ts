@@ -3,6 +3,7 @@ import { readFileSync } from "node:fs";
 import type { SecureContextOptions } from "node:tls";
 import { messageOf } from "../../../storage/is-error.ts";
 import type { Logger } from "../logging/log.ts";
+import { ClientExpiries } from "./client-expiries.ts";
 import { type Expiry, endOfAuthorities, endOfChain } from "./expiry.ts";
 import { type IsRevoked, revocationsIn } from "./revocation-list.ts";
 import type { NamedFile, TlsConfig, TlsFileNames, TlsProtocols } from "./tls-config.ts";
@@ -45,6 +46,8 @@ export interface TlsMaterial {
  */
 export class TlsFiles {
   readonly config: TlsConfig;
+  /** The clients that were admitted with these files, at any port. */
+  readonly clients: ClientExpiries;
   readonly #logger: Logger;
   readonly #parts = PARTS.map((kinds): Part => ({ kinds, refused: undefined, failure: "" }));
   #material: TlsMaterial;
@@ -53,6 +56,7 @@ export class TlsFiles {
   /** Throws an error that names the file and the reason if the files cannot be used. */
   constructor(config: TlsConfig, logger: Logger) {
     this.config = config;
+    this.clients = new ClientExpiries(logger);
     this.#logger = logger;
     this.#used = contentsOf(config.files, PARTS.flat());
     this.#material = materialOf(config, this.#used);

@@ -114,7 +114,16 @@ export class TlsGate {
   }
 
   #admit(socket: TLSSocket, certificate: ShownCertificate): void {
-    commonNames.set(socket, certificate.commonName);
+    const { env, files } = this.#options;
+    const { commonName } = certificate;
+    commonNames.set(socket, commonName);
+    // A peer reports its own certificate.
+    if (files.config.endpoint === "client") {
+      const closed = files.clients.connected(certificate, commonName, socket.remoteAddress ?? "", env.wallClock());
+      // The servers need the usual number of listeners for themselves.
+      socket.setMaxListeners(socket.getMaxListeners() + 1);
+      socket.once("close", () => closed(env.wallClock()));
+    }
     this.#secured(socket);
   }
 

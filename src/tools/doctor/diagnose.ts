@@ -43,6 +43,7 @@ import { corrupt, fewFiles, space } from "./rules/space.ts";
 import { differentTimelines } from "./rules/timelines.ts";
 import {
   certificates,
+  clientCertificates,
   damagedBackup,
   missingProtection,
   oldBackup,
@@ -93,7 +94,8 @@ function applyRules(evidence: Evidence): Problem[] {
       ? [evenVoters, unfinishedMove, votersOutsideJoin, initialMembersWithReplicaFlag, missingProtection, usersOff]
       : []),
     ...[damagedBlocks, cannotRestart, cannotReconnect, sharedClientUrls, differentSettings, differentClocks],
-    ...[waitingForCore, fewFiles, fullPrefixes, certificates, archiveProblems, damagedBackup, oldBackup, versions],
+    ...[waitingForCore, fewFiles, fullPrefixes, certificates, clientCertificates],
+    ...[archiveProblems, damagedBackup, oldBackup, versions],
   ];
   const known = [...lost, ...leftBehind, ...faults, ...stopped, ...slow, ...rules.flatMap(apply)];
   const stalls = works ? apply(() => missingProgress(evidence, known)) : [];

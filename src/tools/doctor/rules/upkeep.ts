@@ -108,6 +108,29 @@ export const certificates: Rule = ({ survey, members, answering, ownCertificateE
   return problems;
 };
 
+/** A member tells only the earliest end. Its log has the names. */
+export const clientCertificates: Rule = ({ survey, answering, ownCertificateEndsAt, options }) => {
+  const soon = answering.flatMap(({ name, metrics }) => {
+    const endsAt =
+      (metrics?.get("quorate_certificate_client_expiry_timestamp_seconds") ?? Number.POSITIVE_INFINITY) * 1_000;
+    // The doctor is a client too, and `certificates` reports its certificate.
+    return endsAt - survey.at < options.certificateWarningMs && endsAt !== ownCertificateEndsAt ? { name, endsAt } : [];
+  });
+  if (soon.length === 0) return [];
+  const names = soon.map(({ name }) => name);
+  const left = Math.min(...soon.map(({ endsAt }) => endsAt)) - survey.at;
+  return {
+    kind: "certificate-ends",
+    severity: left < CRITICAL_SHARE * options.certificateWarningMs ? "critical" : "warning",
+    title: `A certificate of an application ${left < 0 ? `expired ${spanText(-left)} ago` : `expires in ${spanText(left)}`}`,
+    meaning: `The application has used ${listed(names)} within the last hour. In the last 14 days of the certificate, the log there names the application: search for "a client's certificate".`,
+    ifIgnored: "Once the certificate has expired, the application cannot open new connections.",
+    ...renewal("the application"),
+    nextStep: "Renew the certificate, copy the new tls.crt to the application, and let the application connect again.",
+    manual: "secure.md#renew-certificates",
+  };
+};
+
 /** When the members last sent a backup, 0 for never. Undefined if a member cannot tell for the whole allowed age. */
 export function reportedBackup(evidence: Evidence): number | undefined {
   const { members, survey, options } = evidence;
