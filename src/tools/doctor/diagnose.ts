@@ -28,7 +28,7 @@ import { isStalled, missingProgress } from "./rules/progress.ts";
 import { disconnected, evenVoters, membersDown, neverStarted, noLeader, promotable } from "./rules/quorum.ts";
 import { withRecoveryStep } from "./rules/recovery.ts";
 import { cannotReconnect, cannotRestart, damagedBlocks, lostData, sharedClientUrls } from "./rules/restart.ts";
-import { initialMembersWithReplicaFlag, votersOutsideJoin } from "./rules/roles-and-settings.ts";
+import { initialMembersWithReplicaFlag, removedMembersInJoin, votersOutsideJoin } from "./rules/roles-and-settings.ts";
 import { differentClocks, differentSettings } from "./rules/settings.ts";
 import {
   leaderNotPreferred,
@@ -93,6 +93,7 @@ function applyRules(evidence: Evidence): Problem[] {
     ...(works
       ? [evenVoters, unfinishedMove, votersOutsideJoin, initialMembersWithReplicaFlag, missingProtection, usersOff]
       : []),
+    ...(works ? [removedMembersInJoin] : []),
     ...[damagedBlocks, cannotRestart, cannotReconnect, sharedClientUrls, differentSettings, differentClocks],
     ...[waitingForCore, fewFiles, fullPrefixes, certificates, clientCertificates],
     ...[archiveProblems, damagedBackup, oldBackup, versions],

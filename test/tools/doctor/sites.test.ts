@@ -86,7 +86,9 @@ test.each([
   ["a", "a", []],
   ["a", "b", []],
   ["a,b", "a", ["unfinished-move notice"]],
-  ["a", "x,y,z", ["unfinished-move notice"]],
+  ["a", "x,y,z", ["unfinished-move notice", "join-lists-removed-member notice"]],
+  ["a,b,c", "a,b,c", []],
+  ["a,b,c", "a,b,x", ["join-lists-removed-member notice"]],
 ])("the voters %s with the initial members %s give %j", (voters, join, expected) => {
   const member = (id: string) => ({
     peerUrls: [id],

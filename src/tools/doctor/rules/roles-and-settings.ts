@@ -1,5 +1,6 @@
 /** Compares --join, --standby and --replica with the roles, which a move or a failover changes. */
-import { namesOf, type Patient, type Rule } from "../evidence.ts";
+import { isSamePlace } from "../../../platform/network/address.ts";
+import { isMoved, namesOf, type Patient, type Rule } from "../evidence.ts";
 import { commonSetup, hasReplicaFlag, isListedIn, settingOf } from "../setup.ts";
 import { listed } from "../wording.ts";
 
@@ -41,5 +42,24 @@ export const initialMembersWithReplicaFlag: Rule = ({ answering, members }) => {
     nextStep: `Remove --replica from the settings of ${listed(names)}. Their roles stay as they are.`,
     manual: MANUAL,
     members: names,
+  };
+};
+
+export const removedMembersInJoin: Rule = ({ answering, members, survey, voters }) => {
+  const { join } = commonSetup(answering);
+  // A member shortens a very long list. The address of a moved member has its own finding.
+  if (!join || join.includes("... (hash ") || !survey.isListed || members.some(isMoved)) return [];
+  const known = members.flatMap(({ peerUrls }) => peerUrls);
+  const gone = join.split(",").filter((url) => !known.some((each) => each === url || isSamePlace(each, url)));
+  if (gone.length === 0) return [];
+  return {
+    kind: "join-lists-removed-member",
+    severity: "notice",
+    title: `--join lists addresses without a member: ${listed(gone)}`,
+    meaning: "The member at such an address was removed, has moved, or has not joined yet.",
+    ifIgnored:
+      "A member that loses its disk may not find the cluster. After the loss of all disks, the members wait for these addresses.",
+    nextStep: `Unless a member will run there, set --join to the peer URLs of current voters (${voters.map(({ peerUrls }) => peerUrls[0]).join()}) on all members, and restart them one at a time.`,
+    manual: "change.md#remove-a-member",
   };
 };
