@@ -245,7 +245,18 @@ groups:
         annotations:
           summary: The certificate {{ $labels.file }} of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}.
           description: New connections will then fail. Replace the file of --{{ $labels.flag }}; no restart is needed.
-          runbook_url: DOCS/secure.md#enable-tls-for-clients
+          runbook_url: DOCS/secure.md#renew-certificates
+
+      # A member reports a client until an hour after its last connection.
+      - alert: QuorateClientCertificateExpires
+        expr: quorate_certificate_client_expiry_timestamp_seconds{job="@JOB@"} - time() < 14 * 86400
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: The certificate of a client of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}.
+          description: The log of the member names the client. Renew its certificate, and let it connect again.
+          runbook_url: DOCS/secure.md#renew-certificates
 
       - alert: QuorateAuditLinesDropped
         expr: increase(quorate_audit_dropped_lines_total{job="@JOB@"}[15m]) > 0
@@ -333,8 +344,10 @@ groups:
           runbook_url: DOCS/backup.md#if-a-verification-fails
 
       # Fires only in clusters that were backed up in the last two weeks.
+      # As for the doctor, an archive counts as a backup if it has a base and is recent enough.
       - alert: QuorateOldBackup
-        expr: time() - max by (job) (max_over_time(quorate_snapshot_saved_timestamp_seconds{job="@JOB@"}[14d]) > 0) > 26 * 3600
+        expr: time() - max by (job) (max_over_time(quorate_snapshot_saved_timestamp_seconds{job="@JOB@"}[14d]) > 0) > 26 * 3600 unless on (job) (quorate_archive_lag_seconds{job="@JOB@"} <= 26 * 3600 and quorate_archive_restores_from_timestamp_seconds{job="@JOB@"})
+        for: 10m
         labels:
           severity: warning
         annotations:
