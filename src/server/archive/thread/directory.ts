@@ -53,7 +53,7 @@ export function openDirectory(root: string): Storage {
       }
     },
     async *get(path) {
-      const file = unlessMissing(() => fs.openSync(join(root, path), "r"));
+      const file = openUnlessMissing(join(root, path), (name) => fs.openSync(name, "r"));
       if (file === undefined) {
         inside(path);
         throw new BadObjectError(path, MISSING);
@@ -98,18 +98,21 @@ function removeEmptyGroups(path: string): void {
   }
 }
 
-function unlessMissing<T>(work: () => T): T | undefined {
+function openUnlessMissing<T>(path: string, open: (path: string) => T): T | undefined {
   try {
-    return work();
+    return open(path);
   } catch (error) {
     if (codeOf(error) === "ENOENT") return undefined;
-    throw error;
+    if (codeOf(error) !== "EACCES") throw error;
+    // Node's error for a directory names no path.
+    const advice = "run as the user that owns the archive, with the same user id on all machines";
+    throw new Error(`EACCES: permission denied to read ${path}: ${advice}`, { cause: error });
   }
 }
 
 /** Keeps only the wanted names in memory, because the leader often asks for the last few of a large folder. */
 function namesIn(path: string, after = "", names: string[] = []): string[] {
-  const directory = unlessMissing(() => fs.opendirSync(path, { bufferSize: 256 }));
+  const directory = openUnlessMissing(path, (name) => fs.opendirSync(name, { bufferSize: 256 }));
   try {
     for (let entry = directory?.readSync(); entry; entry = directory?.readSync()) {
       const start = GROUP.exec(entry.name)?.[1];
