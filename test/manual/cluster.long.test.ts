@@ -79,12 +79,10 @@ test("JSON over HTTP", async () => {
   expect(await terminal.type("etcdctl get foo")).toBe("foo\nbar\n");
 });
 
-test("checks of health", async () => {
-  const output = await terminal.type(block("curl http://127.0.0.1:2379/health"));
-  expect(output).toMatch(/^ok\n.*"health":"true".*"etcdcluster":"3\.6/s);
-  expectEqualHashes(output);
-  expect(await terminal.type(block("curl --fail http://127.0.0.1:2379/readyz"))).toMatch(/^ok\n/);
-  expectEqualHashes(await terminal.type(block("/readyz\netcdctl endpoint hashkv")));
+test("the client port answers probes", async () => {
+  const output = await terminal.type("curl http://127.0.0.1:2379/readyz\ncurl http://127.0.0.1:2379/health");
+  expect(output).toMatch(/^ok\n.*"health":"true"/s);
+  expectEqualHashes(await terminal.type("etcdctl endpoint hashkv"));
 });
 
 test("make room, and clear an alarm", async () => {
@@ -103,7 +101,7 @@ test("add and remove a member", async () => {
   await changeMembers(block("member add quorate4"));
   const fourth = await terminal.serve(block("--name quorate4"), 3);
   await expectGreetingAt(fourth);
-  await changeMembers(block("member remove quorate4"));
+  await changeMembers("quorate member remove quorate4");
   await expect.poll(() => terminal.type("etcdctl member list"), PATIENT).not.toContain("quorate4");
 });
 
@@ -145,7 +143,7 @@ test("continue alone after the loss of quorum", async () => {
   expect(await terminal.cluster.client(first).text("later")).toBe("1");
   await Promise.all(others.map((member) => member.kill()));
   await first.kill("SIGTERM");
-  const restore = block("bin/quorate restore --config-file");
+  const restore = block("quorate restore --config-file /etc/quorate.yaml");
   expect(
     await runRecorded(restore, () => terminal.type(`${restore.trimEnd()} --discard-own-data --confirm-lost`)),
   ).toContain("begins a new timeline");

@@ -28,7 +28,7 @@ test("five commands start a secure cluster, which grows and renews its certifica
   await joining;
 
   const former = terminal.read("certs/m1/tls.crt");
-  await terminal.type(block("bin/quorate certs --renew"));
+  await terminal.type(block("quorate certs --renew"));
   const shown = await terminal.type(
     "true | openssl s_client -connect 127.0.0.1:2379 -CAfile certs/ca.crt -cert certs/app/tls.crt " +
       "-key certs/app/tls.key -x509_strict -verify_return_error -verify_ip 127.0.0.1",

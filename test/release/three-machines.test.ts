@@ -25,7 +25,7 @@ async function bootMachines() {
   const variables = block("export ETCDCTL_ENDPOINTS=https://10.0.0.1");
   const asRoot = (text: string): Promise<string> =>
     type(`${variables}\nexport ETCDCTL_DIAL_TIMEOUT=30s ETCDCTL_COMMAND_TIMEOUT=30s\n${text}`);
-  const expectReady = async (): Promise<void> => expect(await type(block(":2381/readyz"))).toBe("ok\n".repeat(3));
+  const expectReady = async (): Promise<void> => expect(await type(block("--retry 5"))).toBe("ok\n".repeat(3));
   return { site, desk, db1, db2, db3, type, asRoot, expectReady };
 }
 
@@ -54,7 +54,7 @@ test("the manual leads from three empty machines to a secure cluster under syste
   expect(await db1.run("systemctl show --value --property=CPUWeight quorate")).toBe("1000\n");
   expect(await logOf(db1)).toContain('"auto-compaction-retention":"8h"');
 
-  await type(block("sudo tee /etc/quorate/"));
+  await type(block("sudo tee /etc/quorate/$host/tls.crt"));
   const shown = await desk.run(
     "openssl s_client -connect 10.0.0.2:2379 -cert certs/app/tls.crt -key certs/app/tls.key",
   );

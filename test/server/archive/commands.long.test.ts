@@ -55,14 +55,14 @@ export ETCDCTL_USER=root:secret`);
   writeFileSync(terminal.path("time"), new Date().toISOString());
   await nextSecond();
   await terminal.type("bin/quorate del --prefix /config/\nbin/quorate put /config/c 3\nbin/quorate compaction 5");
-  const recover = block("bin/quorate recover s3:");
+  const recover = block("quorate recover s3:");
   expect(await runRecorded(recover, () => type(`${recover} --yes`))).toContain("Recovered 2 keys");
   expect(await terminal.type("bin/quorate get --prefix /config/ --print-value-only")).toBe("1\n2\n3\n");
   await member.kill("SIGTERM");
-  const listed = await type(block("bin/quorate archive list"));
+  const listed = await type(block("quorate archive list"));
   expect(listed).toMatch(/from revision \d at .* to revision 6 at/);
-  expect(await type(block("bin/quorate archive verify"))).toMatch(/Verified.*Keys: 3/);
-  const choose = block("bin/quorate archive choose");
+  expect(await type(block("quorate archive verify s3://backups/prod"))).toMatch(/Verified.*Keys: 3/);
+  const choose = block("quorate archive choose");
   const [timeline = ""] = /[0-9a-f]{16}/.exec(listed) ?? [];
   const chosen = await runRecorded(choose, () => terminal.type(withPlace(choose).replace(/[0-9a-f]{16}/, timeline)));
   expect(chosen).toContain(`Restores now take timeline ${timeline}`);
@@ -70,7 +70,7 @@ export ETCDCTL_USER=root:secret`);
     "/etc/quorate.yaml",
     "name: m1\ndata-dir: default.etcd\ninitial-advertise-peer-urls: http://10.0.0.1:2380\ninitial-cluster: m1=http://10.0.0.1:2380\n",
   );
-  const restore = block("bin/quorate restore s3:");
+  const restore = block("quorate restore s3:");
   expect(await runRecorded(restore, () => type(`${restore} --discard-own-data`))).toMatch(
     /revision \d{10,}, 2 keys[\s\S]*revision 3 at[\s\S]*authentication is enabled/,
   );
