@@ -60,7 +60,6 @@ describe("three machines", { timeout: 600_000 }, () => {
   });
 
   test("upgrade, or change the settings", async () => {
-    await type(block("snapshot save backup.db"));
     await type(block("systemctl restart quorate || break"));
     expect(await type(block("ssh db1 curl --fail http://127.0.0.1:2381/readyz"))).toMatch(/^ok\n/);
     expectEqualHashes(await type(block("/readyz\nquorate endpoint hashkv")));
@@ -105,14 +104,12 @@ describe("three machines", { timeout: 600_000 }, () => {
   });
 
   test("restore a snapshot, and heal the other members", async () => {
+    await type(block("snapshot save backup.db"));
     await type("quorate put later 1\nscp -r backup.db db1:");
     await type("for host in db1 db2 db3; do ssh $host sudo systemctl stop quorate; done");
-    // Without a terminal, the commands change nothing, and print the flags that accept their losses.
+    // The flag and the answer replace the reader's confirmations at a terminal.
     const confirmedOn = async (host: string, text: string): Promise<void> => {
-      const refusal = await type(`! ssh ${host} sudo ${text}`);
-      const flags = refusal.match(/(?<=--config-file[ =]\S+)( --[\w=-]+)+/g)?.at(-1);
-      expect(flags, refusal).toBeDefined();
-      await type(text, () => `ssh ${host} sudo ${text}${flags}`);
+      await type(text, () => `ssh ${host} sudo ${text} --discard-own-data <<<y`);
       await type(`ssh ${host} sudo systemctl start --no-block quorate`);
     };
     await confirmedOn("db1", block("restore backup.db --config-file"));

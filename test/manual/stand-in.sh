@@ -43,7 +43,9 @@ case "${0##*/} $*" in
     MACHINE=$MACHINES/${3%%:*}
     target=$MACHINE/home/${3#*:}
     cp -r "$2" "$target"
-    [ ! -e "$2/quorate.yaml" ] || relocate <"$2/quorate.yaml" >"$target/quorate.yaml"
+    # Real machines each have their own 127.0.0.1:2381.
+    probes="s#^(listen-metrics-urls: http://)127[0-9.:]+\$#\1$(cat "$MACHINE/probes")#"
+    [ ! -e "$2/quorate.yaml" ] || relocate <"$2/quorate.yaml" | sed -E "$probes" >"$target/quorate.yaml"
     ;;
   sudo\ *) exec "$@" ;;
   "systemctl enable --now --no-block quorate" | "systemctl start --no-block quorate") start ;;
