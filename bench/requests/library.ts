@@ -178,6 +178,7 @@ export function libraryRows(versus: string | undefined): Row[] {
     callers,
     methods: "",
     about,
-    open: (store) => open(store, versus?.split(",").includes(store.title) ? resolve(store.title) : root, callers, workload),
+    open: (store) =>
+      open(store, versus?.split(",").includes(store.title) ? resolve(store.title) : root, callers, workload),
   }));
 }

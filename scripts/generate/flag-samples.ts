@@ -69,6 +69,7 @@ const LEFT_OUT: ReadonlySet<string> = new Set([
   "config-file",
   "heal",
   "memory-limit",
+  "prefix-quota",
   "audit-log",
   "archive",
   "archive-interval",

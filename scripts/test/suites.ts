@@ -207,7 +207,7 @@ export const SUITES: Readonly<Record<string, Suite>> = {
 export const ISOLATED = [
   "{chaos,client,conformance,docker,e2e,embed,explore,release,scale,scripts}/*",
   "{server/archive,tools/doctor}/*",
-  "tools/cli/{audit,help,channel,program,restore}",
+  "tools/cli/{access-file,audit,help,channel,program,restore}",
   "server/client-port/rpc/http2/unsent-queue",
   "server/recovery/restore/salvage",
   "server/{lifecycle/runner,member/leases/lease-memory,state/paged-lists}",
