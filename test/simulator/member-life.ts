@@ -5,7 +5,6 @@ import { Observer as Measurements } from "../../src/platform/metrics/observer.ts
 import { ITEM_WORK } from "../../src/platform/scheduling/meter.ts";
 import type { Archive } from "../../src/server/archive/archive.ts";
 import { type Config, requestTimeoutMs } from "../../src/server/config/config.ts";
-import { sharedSettings } from "../../src/server/config/shared-settings.ts";
 import type { MemberData } from "../../src/server/datadir/start/member-data.ts";
 import { minLeaseTtlSeconds } from "../../src/server/datadir/start/restored-machine.ts";
 import type { Member } from "../../src/server/member/member.ts";
@@ -214,8 +213,6 @@ export class Life implements Owner {
         log,
         disk,
         passwords: fakePasswords,
-        // Released versions have no default.
-        sharedSettings: () => sharedSettings(config),
         archive: this.#deps.archiveOf(this),
         replayBudget: drawReplayBudget(machine.random.split(this.name)),
         observer: new Measurements(),
