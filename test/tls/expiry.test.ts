@@ -2,9 +2,11 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { createAuthority } from "../support/certificates.ts";
 import { quorate, startAll } from "../support/cluster.ts";
+import { patient, run } from "../support/etcdctl.ts";
 import { metricsOf } from "../support/metrics.ts";
 import { freePorts } from "../support/ports.ts";
 import { Certificates, createSecureCluster } from "../support/secure-cluster.ts";
+import { until } from "../support/until.ts";
 
 test("a member warns of a certificate that ends soon, and its metric follows a renewal", async () => {
   const certificates = new Certificates();
@@ -36,5 +38,25 @@ test("a member warns of a certificate that ends soon, and its metric follows a r
   } finally {
     await cluster.destroy();
     files.remove();
+  }
+});
+
+test("a member tells when the certificate of a client ends, and logs its name", async () => {
+  const certificates = new Certificates();
+  const { cert, key } = certificates.files.write("app", certificates.authority.issue("app", "clientAuth", [-90, 5]));
+  const endpoint = `127.0.0.1:${await freePorts(1)}`;
+  const cluster = await createSecureCluster(certificates, [quorate], [`--listen-metrics-urls=http://${endpoint}`]);
+  try {
+    await startAll(cluster);
+    const member = cluster.member(0);
+    const tls = [`--cacert=${certificates.path("ca.crt")}`, `--cert=${cert}`, `--key=${key}`];
+    const read = await run(quorate, ["get", "key", `--endpoints=https://${member.endpoint}`, ...tls, ...patient]);
+    expect(read).toMatchObject({ code: 0 });
+    const [series] = (await metricsOf({ endpoint })).get("quorate_certificate_client_expiry_timestamp_seconds");
+    expect(Math.round((series.value - Date.now() / 1_000) / 86_400)).toBe(5);
+    await until("the member warns", () => /a client's certificate expires.*"common-name":"app"/.test(member.log));
+  } finally {
+    await cluster.destroy();
+    certificates.files.remove();
   }
 });

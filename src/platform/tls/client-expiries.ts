@@ -10,6 +10,8 @@ interface Client {
   readonly endsAt: number;
   connections: number;
   closedAt: number;
+  /** A later certificate of this name has appeared on this host, and this one has opened no connection since. */
+  isReplaced: boolean;
   /** The days that were left at the last warning. */
   warnedDays?: number;
 }
@@ -28,7 +30,10 @@ function isShortLived({ startsAt, endsAt }: Pick<ShownCertificate, "startsAt" | 
   return lifeMs < LATE_MS || (lifeMs <= WARNING_MS + DAY_MS && endsAt - now > LATE_MS);
 }
 
-/** Keeps the latest certificate of each name on each host. Times are in milliseconds since 1970. */
+/**
+ * Keeps the certificates that each host has used recently. Several programs may share a name and a host, as behind a load balancer.
+ * Times are in milliseconds since 1970.
+ */
 export class ClientExpiries {
   readonly #clients = new Map<string, Client>();
   readonly #logger: Logger;
@@ -45,12 +50,13 @@ export class ClientExpiries {
     now: number,
   ): (closedAt: number) => void {
     const { endsAt } = certificate;
-    const key = `${host} ${name}`;
+    const key = `${endsAt} ${host} ${name}`;
     const known = this.#clients.get(key);
-    const client = known?.endsAt === endsAt ? known : { name, host, endsAt, connections: 0, closedAt: now };
+    if (known === undefined) this.#replaceEarlier(name, host, endsAt);
+    const client = known ?? { name, host, endsAt, connections: 0, closedAt: now, isReplaced: false };
     client.connections++;
-    if (isShortLived(certificate, now)) this.#clients.delete(key);
-    else this.#clients.set(key, client);
+    client.isReplaced = false;
+    if (!isShortLived(certificate, now)) this.#clients.set(key, client);
     if (this.#clients.size > MAX_CLIENTS) this.#shrink(now);
     return (closedAt) => {
       client.connections--;
@@ -87,12 +93,15 @@ export class ClientExpiries {
     return { cancel: () => timer.cancel() };
   }
 
-  /** Forgets the clients that have gone, and those that have come back from another host with a later certificate. */
+  #replaceEarlier(name: string, host: string, endsAt: number): void {
+    for (const client of this.#clients.values()) {
+      if (client.endsAt < endsAt && client.host === host && client.name === name) client.isReplaced = true;
+    }
+  }
+
   #forget(now: number): void {
-    const latest = new Map<string, number>();
-    for (const { name, endsAt } of this.#clients.values()) latest.set(name, Math.max(latest.get(name) ?? 0, endsAt));
-    for (const [key, { name, endsAt, connections, closedAt }] of this.#clients) {
-      if (connections === 0 && (now - closedAt >= MEMORY_MS || latest.get(name) !== endsAt)) this.#clients.delete(key);
+    for (const [key, { connections, closedAt, isReplaced }] of this.#clients) {
+      if (connections === 0 && (isReplaced || now - closedAt >= MEMORY_MS)) this.#clients.delete(key);
     }
   }
 

@@ -21,14 +21,31 @@ test("a client counts while it is connected and for an hour longer, and is named
   expect(clients.check(2 * DAY_MS + HOUR_MS)).toBeUndefined();
 });
 
-test("a renewed certificate replaces the old one, unless another host still uses that", () => {
+test("a renewed certificate replaces the old one when the connections of the old one have closed", () => {
   const { clients, connect } = start();
-  connect(4);
-  const close = connect(5, "b");
+  const close = connect(4);
   connect(300);
-  expect(clients.check(0)).toBe(5 * DAY_MS);
+  expect(clients.check(0)).toBe(4 * DAY_MS);
   close(0);
   expect(clients.check(0)).toBe(300 * DAY_MS);
+});
+
+test("a script on another host counts beside a renewed certificate of its name", () => {
+  const { clients, connect } = start();
+  connect(4, "b")(0);
+  connect(300);
+  expect(clients.check(0)).toBe(4 * DAY_MS);
+});
+
+test("a script that takes turns with a renewed program on its host counts, and is named once", () => {
+  const { warn, clients, connect } = start();
+  for (let turn = 0; turn < 3; turn++) {
+    connect(300)(0);
+    connect(4)(0);
+    connect(300)(0);
+    expect(clients.check(1)).toBe(4 * DAY_MS);
+  }
+  expect(warn).toHaveBeenCalledOnce();
 });
 
 test.each([

@@ -126,7 +126,8 @@ export const clientCertificates: Rule = ({ survey, answering, ownCertificateEnds
     meaning: `The application has used ${listed(names)} within the last hour. In the last 14 days of the certificate, the log there names the application: search for "a client's certificate".`,
     ifIgnored: "Once the certificate has expired, the application cannot open new connections.",
     ...renewal("the application"),
-    nextStep: "Renew the certificate, copy the new tls.crt to the application, and let the application connect again.",
+    nextStep:
+      "Renew the certificate, copy the new tls.crt to the application, and let the application connect again. If it has the new file already, only the new connection is missing.",
     manual: "secure.md#renew-certificates",
   };
 };
