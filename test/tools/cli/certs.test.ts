@@ -336,6 +336,7 @@ test.each([
   ["10.0.0.1", "http://10.0.0.1:9", "db4", undefined],
   ["10.0.0.1", "http://10.0.0.1:9", "192.0.2.4", undefined],
   ["db1", "http://10.0.0.1:9", "db4", undefined],
+  ["db1", "http://db1:9", "192.0.2.4", undefined],
 ])("after a member at %s that listens on %s, one at %s listens on %s", async (first, urls, host, expected) => {
   const keys = ["listen-metrics-urls", "listen-client-http-urls"];
   await certs(`m1=${first}`);
@@ -343,4 +344,10 @@ test.each([
   const out = await certs(`m4=${host}`);
   expect(keys.map((key) => parse(read("m4/quorate.yaml"))[key])).toEqual([expected, expected]);
   expect(out.includes("was left out")).toBe(expected === undefined);
+});
+
+test.each([2381, 12379])("a further member of --systemd with the port %d serves probes at PORT+2", async (port) => {
+  await certs("--systemd m1=10.0.0.1");
+  await certs(`m2=10.0.0.2:${port}`);
+  expect(parse(read("m2/quorate.yaml"))["listen-metrics-urls"]).toBe(`http://127.0.0.1:${port + 2}`);
 });

@@ -6,7 +6,7 @@ import { type Document, isMap, isPair, parseDocument, visit } from "yaml";
 import type { Folder } from "./folder.ts";
 import { counterpartOf } from "./inherited-urls.ts";
 import { ROLE_SETTINGS, type Role } from "./roles.ts";
-import { SERVICE_AUDIT_LOG, SERVICE_DATA } from "./service.ts";
+import { isForService, SERVICE_AUDIT_LOG, SERVICE_DATA } from "./service.ts";
 
 export type Identity = Role &
   Readonly<
@@ -32,6 +32,9 @@ const OWN_FILE = /^(peer-)?(client-)?(cert|key)-file$/;
 const hostOf = (url: unknown): string | undefined => /\/\/([^,]*):\d+/.exec(String(url))?.[1];
 
 const urlsIn = (value: unknown): string[] => String(value ?? "").match(/[^,\s]+/g) ?? [];
+
+/** The port on which `--systemd` serves the probes of a member with these client URLs. */
+const probePortOf = (clientUrls: unknown): number => Number(/\d+$/.exec(urlsIn(clientUrls)[0] ?? "")?.[0]) + 2;
 
 /** Writes `file` with the settings of the first model. Returns what the user should know. */
 export function inheritSettings(folder: Folder, models: readonly string[], file: string, own: Identity): string[] {
@@ -140,7 +143,9 @@ function adapt(folder: Folder, model: string, own: Identity) {
         notes.push(
           `${url} belongs to ${dirname(model)}, and was left out: add a private IP address of ${own.name} to its ${key}`,
         );
-      return counterpart ?? [];
+      if (counterpart === undefined || !isForService(folder, model)) return counterpart ?? [];
+      const [modelPort, ownPort] = [before, own].map((settings) => probePortOf(settings["listen-client-urls"]));
+      return counterpart.replace(new RegExp(`:${modelPort}$`), `:${ownPort}`);
     });
     if (urls.length === 0) document.delete(key);
     else document.set(key, [...new Set(urls)].join());

@@ -23,6 +23,6 @@ export function counterpartOf(url: string, modelPeerUrl: string, ownPeerUrl: str
   const moved = formatUrl({ ...address, host: own.host });
   if (isLocal(url)) return address.host === modelHost && isLocal(moved) ? moved : url;
   // A member cannot listen on a name. A further address of the model's machine says nothing about the new machine.
-  if (address.host !== modelHost || isIP(own.host) === 0) return undefined;
+  if (address.host !== modelHost || isIP(address.host) === 0 || isIP(own.host) === 0) return undefined;
   return isPrivate(own.host) || isLocal(moved) || !isPrivate(address.host) ? moved : undefined;
 }
