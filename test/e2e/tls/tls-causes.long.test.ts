@@ -87,7 +87,7 @@ describe.each(servers)("%s with %s", (name, version, binary) => {
     const script = job
       .replace(/https:.*/, `https://${address}`)
       .replace(/\/(etc|var\/backups)\/quorate/g, files.directory)
-      .replace(/^17 3 \* \* \* quorate \S+/m, `${quorate} ${patient.join(" ")}`);
+      .replace(/^17 3 \* \* \* quorate \/usr\/bin\/quorate /m, `${quorate} ${patient.join(" ")} `);
     expect(await run("sh", ["-ac", script])).toMatchObject({
       code: 0,
       stdout: expect.stringContaining("Saved and checked"),
