@@ -101,18 +101,19 @@ const series = (name: string, instance: string, values: string) => ({
   values,
 });
 
-/** The series have a value for each minute. The alert is silent after 20 minutes, and fires at `firesAt`. */
+/** The series have a value for each minute. The alert is silent at `silentAt`, and fires at `firesAt`. */
 async function expectLateAlert(
   alert: string,
   input_series: ReturnType<typeof series>[],
   state = ".*",
   firesAt = "50m",
+  silentAt = "20m",
 ): Promise<void> {
   const directory = await mkdtemp(join(tmpdir(), "quorate-alerts-"));
   onTestFinished(() => rm(directory, { recursive: true }));
   const expr = `count(ALERTS{alertname="${alert}",alertstate=~"${state}"})`;
   const promql_expr_test = [
-    { expr, eval_time: "20m", exp_samples: [] },
+    { expr, eval_time: silentAt, exp_samples: [] },
     { expr, eval_time: firesAt, exp_samples: [{ value: 1 }] },
   ];
   const file = join(directory, "test.yml");
@@ -148,6 +149,20 @@ test("an archive is not verified if its last verification is old, or if it has h
   const age = series("quorate_archive_verification_age_seconds", "a", `${24.5 * 3_600}+60x70`);
   await expectLateAlert("QuorateArchiveNotVerified", [archive, age]);
   await expectLateAlert("QuorateArchiveNotVerified", [archive], "firing", "65m");
+});
+
+test("an old snapshot is an alert only if no current archive backs the cluster up", async () => {
+  const for28Hours = (name: string) => series(name, "a", `1x${28 * 60} stale`);
+  const all = [
+    series("quorate_snapshot_saved_timestamp_seconds", "a", `1x${30 * 60}`),
+    ...["quorate_archive_lag_seconds", "quorate_archive_restores_from_timestamp_seconds"].map(for28Hours),
+  ];
+  await expectLateAlert("QuorateOldBackup", all, "firing", "29h", "27h");
+});
+
+test("the certificate of a client is an alert in its last 14 days", async () => {
+  const end = series("quorate_certificate_client_expiry_timestamp_seconds", "a", `${14 * 86_400 + 30 * 60}x60`);
+  await expectLateAlert("QuorateClientCertificateExpires", [end]);
 });
 
 test("different settings are one alert, after the time for a rolling change", async () => {
