@@ -77,7 +77,7 @@ It cannot choose a new selector by itself either: under `helm template`, the ser
 {{- if and $open (not .Values.insecure) .Release.IsUpgrade }}
   {{- fail "other pods could read and change all data of this cluster. If the release has had TLS and users, keep their values. Otherwise add --set insecure=true, which keeps it as it is. An upgrade cannot turn TLS on, and auth.existingSecret enables no authentication in an existing cluster: see docs/secure.md#enable-authentication-users-and-roles" }}
 {{- else if and $open (not .Values.insecure) }}
-  {{- fail (printf "other pods could read and change all data of this cluster. Either protect it: %s (see \"With TLS and users\" in docs/kubernetes.md). Or accept that with --set insecure=true" (join "; " $open)) }}
+  {{- fail (printf "other pods could read and change all data of this cluster. Either protect it: %s (see \"With TLS and users\" in docs/kubernetes.md). Or accept that with --set insecure=true. If the cluster exists already and is open, only insecure=true keeps it as it is, and a secret enables no authentication" (join "; " $open)) }}
 {{- end }}
 
 {{- /* `lookup` finds nothing in `helm template`, and `helm rollback` renders nothing. */ -}}
