@@ -45,9 +45,9 @@ describe("a release of the last released chart", { timeout: STEP_MS }, () => {
 
   test("is upgraded to this chart with its old values", async () => {
     await space.sh(`mkdir released; git -C '${root}' archive ${LAST_RELEASE}:packaging/helm/quorate | tar -x -C released
-      helm install quorate ./released --set image.repository=$IMAGE,image.tag=${QUORATE_VERSION},replicaCount=5 --wait`);
+      helm install quorate ./released --set image.repository=$IMAGE,image.tag=${QUORATE_VERSION},replicaCount=5,insecure=true --wait`);
     await space.sh("kubectl exec quorate-0 -- quorate put greeting hello");
-    await release.step("upgrade of the chart", 5, () => space.sh(`${UPGRADE} --set insecure=true`));
+    await release.step("upgrade of the chart", 5, () => space.sh(UPGRADE));
     expect(await space.sh("kubectl exec quorate-4 -- quorate get greeting --print-value-only")).toBe("hello");
   });
 
