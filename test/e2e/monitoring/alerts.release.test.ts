@@ -165,6 +165,18 @@ test("the certificate of a client is an alert in its last 14 days", async () => 
   await expectLateAlert("QuorateClientCertificateExpires", [end]);
 });
 
+test("a prefix is one alert from 80 % of its limit, and a limit of 0 is none", async () => {
+  const keysOf = (prefix: string, instance: string, use: string, limit: string) =>
+    Object.entries({ use, limit }).map(([name, values]) => ({
+      series: `quorate_prefix_${name}{job="quorate",instance="${instance}",prefix="${prefix}",unit="keys"}`,
+      values,
+    }));
+  await expectLateAlert("QuoratePrefixAlmostFull", [
+    ...["a", "b"].flatMap((instance) => keysOf("/shop/", instance, "79x30 80x30", "100x60")),
+    ...keysOf("/closed/", "a", "5x60", "0x60"),
+  ]);
+});
+
 test("different settings are one alert, after the time for a rolling change", async () => {
   const differing = ["a", "b"].map((instance) => series("quorate_setting_differs", instance, "1x60"));
   await expectLateAlert("QuorateSettingsDiffer", differing, "firing");

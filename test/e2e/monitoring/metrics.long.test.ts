@@ -52,7 +52,7 @@ const missingMetrics = ((): RegExp => {
 describe("/metrics of three members", () => {
   let cluster: Cluster;
   beforeAll(async () => {
-    cluster = await startCluster(3, ["--metrics=extensive"]);
+    cluster = await startCluster(3, ["--metrics=extensive", "--prefix-quota=key/=5000keys"]);
   });
   afterAll(() => cluster?.destroy());
 
