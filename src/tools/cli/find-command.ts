@@ -84,6 +84,7 @@ const abbreviableIn = (program: Program, catalog: readonly Entry[]): string[] =>
 
 /** Several commands begin with these letters, but only one did in a release of etcdctl or Quorate. */
 const ABBREVIATIONS: ReadonlyMap<string, string> = new Map([
+  ["auth d", "auth disable"],
   ["co", "compaction"],
   ["com", "compaction"],
   ["comp", "compaction"],
