@@ -23,6 +23,14 @@ async function startMembers(hosts: string): Promise<string> {
   return await type(block("--retry 5"), only(hosts));
 }
 
+/** Returns the revision of the write, when the archive has it. */
+async function writeAndArchive(command: string): Promise<string> {
+  const { revision } = JSON.parse(await type(`${command} --write-out=json`)).header;
+  const verify = () => type(block("sudo -u quorate quorate archive verify"));
+  await expect.poll(verify, PATIENT).toContain(`revision ${revision} at`);
+  return String(revision);
+}
+
 function expectEqualHashes(output: string): void {
   const hashes = output.match(/(?<=127\.0\.0\.\d:\d+, )\d+/g) ?? [];
   expect(hashes, output).toEqual([hashes[0], hashes[0], hashes[0]]);
@@ -46,14 +54,14 @@ describe("three machines", { timeout: 600_000 }, () => {
   });
 
   test("bring keys back, without and with the archive", async () => {
-    const { header } = JSON.parse(await type("quorate put /config/db one --write-out=json"));
+    // The archive knows the time of a write only to a second, but it has that time once it has the write.
+    const revision = await writeAndArchive("quorate put /config/db one");
     const time = new Date().toISOString();
     await type("quorate del /config/db");
-    await type(block("before.yaml"), (text) => `${text.replace("120", header.revision)} --yes`);
+    await type(block("before.yaml"), (text) => `${text.replace("120", revision)} --yes`);
     expect(await valueAt(1, "/config/db")).toBe("one\n");
 
-    await type("quorate del /config/db");
-    await expect.poll(() => type(block("sudo -u quorate quorate archive verify")), PATIENT).toContain("Keys: 1,");
+    await writeAndArchive("quorate del /config/db");
     const edit = (text: string): string => text.replace('"10m ago"', `${time} --yes`);
     expect(await vi.waitFor(() => type(block("scp -r certs/root"), edit), PATIENT)).toContain("Recovered 1 key");
     expect(await valueAt(1, "/config/db")).toBe("one\n");

@@ -52,8 +52,8 @@ test("a member tells when the certificate of a client ends, and logs its name", 
     const tls = [`--cacert=${certificates.path("ca.crt")}`, `--cert=${cert}`, `--key=${key}`];
     const read = await run(quorate, ["get", "key", `--endpoints=https://${member.endpoint}`, ...tls, ...patient]);
     expect(read).toMatchObject({ code: 0 });
-    const [series] = (await metricsOf({ endpoint })).get("quorate_certificate_client_expiry_timestamp_seconds");
-    expect(Math.round((series.value - Date.now() / 1_000) / 86_400)).toBe(5);
+    const [series] = (await metricsOf({ endpoint })).get("quorate_certificate_client_expiry_timestamp_seconds") ?? [];
+    expect(Math.round(((series?.value ?? 0) - Date.now() / 1_000) / 86_400)).toBe(5);
     await until("the member warns", () => /a client's certificate expires.*"common-name":"app"/.test(member.log));
   } finally {
     await cluster.destroy();
